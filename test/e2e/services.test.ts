@@ -107,7 +107,9 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     await cluster.must(["wait", "servicecidr/more", "--for=condition=Ready", "--timeout=30s"]);
     const spec = { clusterIP: "10.44.0.7", selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080 }] };
     await apply({ apiVersion: "v1", kind: "Service", metadata: { name: "far" }, spec });
-    expect(JSON.parse(await fetchInside("http://10.44.0.7/"))).toMatchObject({ message: "hello from kubun" });
+    // The pod can be faster than the endpoints and the rules of the new Service.
+    const answer = await eventually("an answer", async () => JSON.parse(await fetchInside("http://10.44.0.7/")));
+    expect(answer).toMatchObject({ message: "hello from kubun" });
     await cluster.must(["delete", "service/far", "servicecidr/more"]);
   }, 90_000);
 
