@@ -330,6 +330,7 @@ export const signals = {
   SIGILL: 4,
   SIGTRAP: 5,
   SIGABRT: 6,
+  SIGIOT: 6,
   SIGBUS: 7,
   SIGFPE: 8,
   SIGKILL: 9,
@@ -339,10 +340,24 @@ export const signals = {
   SIGPIPE: 13,
   SIGALRM: 14,
   SIGTERM: 15,
+  SIGSTKFLT: 16,
   SIGCHLD: 17,
+  SIGCLD: 17,
   SIGCONT: 18,
   SIGSTOP: 19,
+  SIGTSTP: 20,
+  SIGTTIN: 21,
+  SIGTTOU: 22,
+  SIGURG: 23,
+  SIGXCPU: 24,
+  SIGXFSZ: 25,
+  SIGVTALRM: 26,
+  SIGPROF: 27,
   SIGWINCH: 28,
+  SIGIO: 29,
+  SIGPOLL: 29,
+  SIGPWR: 30,
+  SIGSYS: 31,
 } as const;
 
 /** `SIGQUIT`, `QUIT`, `3`, `SIGRTMIN+3` as image configurations write stop signals; undefined when it is none. */
@@ -354,5 +369,7 @@ export function parseSignal(text: string): number | undefined {
   const name = text.toUpperCase().startsWith("SIG") ? text.toUpperCase() : `SIG${text.toUpperCase()}`;
   const realTime = /^SIGRTMIN(?:\+(\d+))?$/.exec(name);
   if (realTime) return 34 + Number(realTime[1] ?? 0);
+  const fromLast = /^SIGRTMAX(?:-(\d+))?$/.exec(name);
+  if (fromLast) return 64 - Number(fromLast[1] ?? 0);
   return (signals as Readonly<Record<string, number>>)[name];
 }

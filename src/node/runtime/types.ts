@@ -24,6 +24,11 @@ export interface Runtime {
   runSandbox(config: SandboxConfig): Promise<string>;
   /** Kills all its containers and releases its network. */
   stopSandbox(sandboxId: string): Promise<void>;
+  /**
+   * Changes the limits of all its containers together. With control groups v1 no container may have a higher CPU limit
+   * than its sandbox. Does nothing without `podCgroups`. Rejects with `UpdateFailed` when the kernel refuses.
+   */
+  updateSandboxResources(sandboxId: string, resources: CgroupResources): Promise<void>;
   /** Time in milliseconds for `extendFence`. This clock cannot be set, and it goes on while the machine sleeps. */
   fenceClockMs(): number;
   /**
@@ -39,7 +44,9 @@ export interface Runtime {
   createContainer(sandboxId: string, config: ContainerConfig): Promise<string>;
   /** Rejects with `StartFailed` when the command does not exist or cannot be executed. */
   startContainer(containerId: string): Promise<void>;
-  /** SIGTERM (or the image's stop signal), then SIGKILL after `graceSeconds`. Resolves when it has exited. */
+  /** Changes the limits of a running container (KEP-1287). Rejects with `NotRunning` or `UpdateFailed`. */
+  updateContainerResources(containerId: string, resources: CgroupResources): Promise<void>;
+  /** The stop signal (of the configuration, else of the image, else SIGTERM), then SIGKILL after `graceSeconds`. Resolves when it has exited. */
   stopContainer(containerId: string, graceSeconds: number): Promise<void>;
   removeContainer(containerId: string): Promise<void>;
   listContainers(): Promise<readonly ContainerStatus[]>;
@@ -130,6 +137,14 @@ export interface RuntimeVersion {
   readonly runtimeVersion: string;
   /** Whether sandboxes can have users of their own. */
   readonly userNamespaces: boolean;
+  /** Whether `SandboxConfig.resources` are enforced. */
+  readonly podCgroups: boolean;
+  /** Whether `ContainerConfig.imageMounts` work. */
+  readonly imageMounts: boolean;
+  /** Whether `Mount.isRecursiveReadOnly` works. */
+  readonly recursiveReadOnlyMounts: boolean;
+  /** Whether `ContainerSecurity.hasStrictGroups` works and `ContainerStatus.user` is reported. */
+  readonly supplementalGroupsPolicy: boolean;
 }
 
 export interface SandboxConfig {
@@ -156,6 +171,8 @@ export interface SandboxConfig {
   readonly shareProcessNamespace: boolean;
   /** Path below the cgroup root, e.g. `kubepods/burstable/pod<uid>`. */
   readonly cgroupParent: string;
+  /** Limits of all containers together, set on `cgroupParent`. Absent: none. */
+  readonly resources?: CgroupResources;
   /** Most processes and threads of all containers together. 0 = no limit. */
   readonly pidsLimit: number;
   readonly sysctls: Readonly<Record<string, string>>;
@@ -198,6 +215,12 @@ export interface ContainerConfig {
   readonly workingDirectory: string;
   readonly env: readonly { readonly name: string; readonly value: string }[];
   readonly mounts: readonly Mount[];
+  /** Absent: none. */
+  readonly imageMounts?: readonly ImageMount[];
+  /** Id of a running container of the sandbox whose process namespace this container joins (CRI's `TARGET`). */
+  readonly targetContainerId?: string;
+  /** E.g. `SIGQUIT`. Absent: the image's. */
+  readonly stopSignal?: string;
   /** Devices of the host that the container may use. Absent: none. */
   readonly devices?: readonly DeviceMapping[];
   /** Run one after another when all mounts are complete, before the container's own process. Absent: none. */
@@ -222,7 +245,18 @@ export interface Mount {
   readonly isResolved?: boolean;
   readonly containerPath: string;
   readonly readOnly: boolean;
+  /** With `readOnly`: mounts below the path are read-only, too (KEP-3857). */
+  readonly isRecursiveReadOnly?: boolean;
   readonly propagation: "private" | "hostToContainer" | "bidirectional";
+}
+
+/** The files of an image, read-only (KEP-4639). */
+export interface ImageMount {
+  /** Reference or id of an image that is present. */
+  readonly image: string;
+  /** Relative path in the image, or empty. It must exist. Symbolic links do not lead out of the image. */
+  readonly subPath: string;
+  readonly containerPath: string;
 }
 
 export interface DeviceMapping {
@@ -244,7 +278,8 @@ export interface ContainerHook {
   readonly timeoutMs?: number;
 }
 
-export interface ContainerResources {
+/** What can change while containers run. */
+export interface CgroupResources {
   /** Relative weight, cgroup v1 units (1024 = one CPU). */
   readonly cpuShares: number;
   /** 0 = no limit. Microseconds per `cpuPeriodUs`. */
@@ -252,6 +287,9 @@ export interface ContainerResources {
   readonly cpuPeriodUs: number;
   /** 0 = no limit. */
   readonly memoryLimitBytes: number;
+}
+
+export interface ContainerResources extends CgroupResources {
   readonly oomScoreAdj: number;
   /** 0 = no limit. */
   readonly pidsLimit: number;
@@ -266,6 +304,8 @@ export interface ContainerSecurity {
   readonly runAsUserName?: string;
   readonly runAsGroup?: number;
   readonly supplementalGroups: readonly number[];
+  /** The groups that the image's /etc/group gives the user are left out (KEP-3619). */
+  readonly hasStrictGroups?: boolean;
   /** `NET_ADMIN`, or `ALL`; without `CAP_`. */
   readonly addCapabilities: readonly string[];
   readonly dropCapabilities: readonly string[];
@@ -292,6 +332,8 @@ export interface ContainerStatus {
   readonly image: string;
   /** `repository@sha256:…` of an image from a registry, otherwise the image's id. */
   readonly imageId: string;
+  /** Identity of the first process. Absent: the runtime does not know it. */
+  readonly user?: { readonly uid: number; readonly gid: number; readonly groups: readonly number[] };
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
 }
@@ -342,6 +384,7 @@ export type RuntimeErrorType =
   | "InvalidImageName"
   | "StartFailed"
   | "CreateFailed"
+  | "UpdateFailed"
   | "Unsupported"
   | "NotRunning";
 

@@ -15,6 +15,7 @@ import {
   RuntimeError,
   type SandboxConfig,
 } from "../../../src/node/runtime/index.ts";
+import { checkPodFeatures } from "./pod-features.ts";
 
 export interface RuntimeHarness {
   readonly runtime: Runtime;
@@ -144,7 +145,7 @@ export async function finish(session: ProcessSession) {
   return { stdout, stderr, exitCode };
 }
 
-async function rejection(promise: Promise<unknown>): Promise<RuntimeError> {
+export async function rejection(promise: Promise<unknown>): Promise<RuntimeError> {
   const error = await promise.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -631,6 +632,8 @@ export function runtimeContract(
       });
       expect(await untilExited(runtime, containerId)).toMatchObject({ reason: "OOMKilled", exitCode: 137 });
     });
+
+    checkPodFeatures(check);
 
     check("after a restart: the living are adopted, the dead are known", "real", async ({ harness, run }) => {
       if (!harness.restart) return;

@@ -9,6 +9,7 @@ import { createClient, resourceReferences } from "../../../src/api/client/index.
 import type { Pod } from "../../../src/api/types/core.v1.ts";
 import { createFakeWorld, type FakeWorld, mulberry32 } from "../../../src/lib/base/fake-world.ts";
 import { createMemoryHost } from "../../../src/node/kubelet/index.ts";
+import { createSimulatedRuntime } from "../../../src/node/runtime/index.ts";
 import { NodeAgent } from "../../../src/node/kubelet/node/node-agent.ts";
 import {
   type NodeRecord,
@@ -65,7 +66,7 @@ class TestNode {
         ...{ capacity: { cpu: "8", pods: "110" }, allocatable: { cpu: "8", pods: "110" }, labels: {}, taints: [] },
         ...{ machine: await machine, kubeletVersion: "v1.36.0", kubeletPort: 10250, images: [], notReady: undefined },
         pressure: new Set<never>(),
-        runtimeVersion: { runtimeName: "test", runtimeVersion: "1", userNamespaces: true },
+        runtimeVersion: await createSimulatedRuntime({ world }).version(),
       }),
       ...{ leasePeriodMs: 1_000, leaseDurationSeconds: 4, statusPeriodMs: 300_000 },
     });

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
 import { createClient } from "../../../src/api/client/index.ts";
 import { createMemoryHost } from "../../../src/node/kubelet/index.ts";
+import { createSimulatedRuntime } from "../../../src/node/runtime/index.ts";
 import { NodeAgent } from "../../../src/node/kubelet/node/node-agent.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
 
@@ -29,7 +30,7 @@ test.each([3, 10])(
         taints: [],
         machine,
         kubeletVersion: "v1.36.0",
-        runtimeVersion: { runtimeName: "test", runtimeVersion: "1", userNamespaces: true },
+        runtimeVersion: await createSimulatedRuntime({ world }).version(),
         kubeletPort: 10250,
         images: [],
         pressure: new Set<never>(),

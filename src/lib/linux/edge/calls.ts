@@ -62,6 +62,8 @@ export function setNamespace(fd: number, type: number): void {
 export interface MountAttributes {
   readonly set: number;
   readonly propagation: number;
+  /** `MOUNT_ATTR.RDONLY` also applies to the mounts below the root. */
+  readonly isRecursiveReadOnly?: boolean | undefined;
   /** A user namespace. The files belong to the users to whom it maps their owners. */
   readonly userNamespace?: number | undefined;
 }
@@ -90,7 +92,7 @@ export function cloneMountTree(of: string | number, attributes: MountAttributes)
   );
   try {
     // Read-only applies to the copy's root mount only, as with a remount. The other attributes apply to the whole tree.
-    const readOnly = attributes.set & MOUNT_ATTR.RDONLY;
+    const readOnly = attributes.isRecursiveReadOnly ? 0 : attributes.set & MOUNT_ATTR.RDONLY;
     if (readOnly !== 0) setMountAttributes(fd, "set attributes", { set: readOnly, propagation: 0 }, 0);
     const what = attributes.userNamespace === undefined ? "set attributes" : `translate the owners of files in ${of}`;
     setMountAttributes(fd, what, { ...attributes, set: attributes.set & ~readOnly }, AT_RECURSIVE);

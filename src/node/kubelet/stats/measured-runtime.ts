@@ -17,6 +17,8 @@ const operations = {
   listSandboxes: "list_podsandbox",
   createContainer: "create_container",
   startContainer: "start_container",
+  updateContainerResources: "update_container",
+  updateSandboxResources: "update_podsandbox_resources",
   stopContainer: "stop_container",
   removeContainer: "remove_container",
   listContainers: "list_containers",

@@ -1,6 +1,6 @@
 /** Create options of the Docker API for sandboxes and containers. Pure. */
 import type { ContainerCreateOptions, MountSettings } from "dockerode";
-import type { ContainerConfig, SandboxConfig } from "../types.ts";
+import type { CgroupResources, ContainerConfig, SandboxConfig } from "../types.ts";
 import { pauseCommand, pauseImage } from "./pause-image.ts";
 
 /** Labels of the runtime's containers. They hold everything that a status shows and that Docker does not know. */
@@ -83,7 +83,8 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
   const { owner, sandboxId, sandbox, daemon } = context;
   const { security, resources } = config;
   const joined = `container:${sandboxId}`;
-  const pidMode = sandbox.hostPid ? "host" : sandbox.shareProcessNamespace ? joined : undefined;
+  const target = config.targetContainerId && `container:${config.targetContainerId}`;
+  const pidMode = sandbox.hostPid ? "host" : sandbox.shareProcessNamespace ? joined : target;
   return {
     name: containerName(owner, sandboxId, config),
     Image: config.image,
@@ -93,6 +94,7 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
     ...(config.workingDirectory ? { WorkingDir: config.workingDirectory } : {}),
     ...userOption(config),
     Env: config.env.map(({ name, value }) => `${name}=${value}`),
+    ...(config.stopSignal ? { StopSignal: config.stopSignal } : {}),
     OpenStdin: config.stdin,
     StdinOnce: config.stdinOnce,
     Tty: config.tty,
@@ -115,12 +117,7 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
       ...(pidMode ? { PidMode: pidMode } : {}),
       ...(daemon.hasCgroupPaths ? { CgroupParent: `/${sandbox.cgroupParent}` } : {}),
       Mounts: mountsOf(config, context.resolvConf),
-      CpuShares: resources.cpuShares,
-      CpuQuota: resources.cpuQuotaUs,
-      CpuPeriod: resources.cpuPeriodUs,
-      Memory: resources.memoryLimitBytes,
-      // Equal to the memory limit, so that the container gets no swap.
-      MemorySwap: resources.memoryLimitBytes,
+      ...resourceOptions(resources),
       OomScoreAdj: resources.oomScoreAdj,
       ...(resources.pidsLimit > 0 ? { PidsLimit: resources.pidsLimit } : {}),
       Privileged: security.privileged,
@@ -137,6 +134,18 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
       LogConfig: logConfig,
       RestartPolicy: { Name: "no" },
     },
+  };
+}
+
+/** In an update, Docker leaves a setting of 0 as it is. */
+export function resourceOptions(resources: CgroupResources) {
+  return {
+    CpuShares: resources.cpuShares,
+    CpuQuota: resources.cpuQuotaUs,
+    CpuPeriod: resources.cpuPeriodUs,
+    Memory: resources.memoryLimitBytes,
+    // Equal to the memory limit, so that the container gets no swap.
+    MemorySwap: resources.memoryLimitBytes,
   };
 }
 

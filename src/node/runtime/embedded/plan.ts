@@ -32,7 +32,7 @@ import {
 import { buildSeccompFilter } from "./seccomp.ts";
 import type { ContainerHook, ContainerSecurity } from "../types.ts";
 import type { CgroupLayout } from "./edge/cgroup.ts";
-import type { ProcessSpec } from "./records.ts";
+import type { ProcessSpec, ResolvedImageMount } from "./records.ts";
 import {
   depth,
   directory,
@@ -61,7 +61,7 @@ export interface ProcessPlan {
 
 export interface BindMount {
   /** A detached mount with its attributes set. */
-  readonly fd: number;
+  readonly fd: Argument;
   readonly containerPath: string;
   readonly isDirectory: boolean;
   /** For messages. */
@@ -87,6 +87,8 @@ export interface ContainerPlan extends ProcessPlan {
   readonly rootDirectory: string;
   readonly security: ContainerSecurity;
   readonly mounts: readonly BindMount[];
+  /** Absent: none. */
+  readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
   /** Detached devpts instance and shared /dev/shm. */
   readonly devptsFd: number;
   readonly shmFd: number;
@@ -129,12 +131,15 @@ export interface ExecPlan extends ProcessPlan {
 const mountOptionsMax = 4095;
 
 export function planContainer(plan: ContainerPlan): readonly Step[] {
+  const images = (plan.imageMounts ?? []).map((image, index) => openImage(image, `${plan.rootDirectory}-${index}`));
+  const onHost = images.flatMap(({ steps }) => steps);
+  const mounts = [...plan.mounts, ...images.map(({ mount }) => mount)];
   return [
     ...joinGroups(plan),
-    ...(plan.users ? changeUsersAndRoot(plan, plan.users) : changeRoot(plan)),
+    ...(plan.users ? changeUsersAndRoot(plan, plan.users, onHost) : changeRoot(plan, onHost)),
     ...mountFileSystems(plan),
     ...makeDevices(plan),
-    ...plan.mounts.toSorted((a, b) => depth(a.containerPath) - depth(b.containerPath)).flatMap(attachBind),
+    ...mounts.toSorted((a, b) => depth(a.containerPath) - depth(b.containerPath)).flatMap(attachBind),
     ...makeWorkingDirectory(plan.process.workingDirectory),
     ...(plan.gate ? waitAt(plan.gate) : []),
     ...protectPaths(plan),
@@ -237,11 +242,38 @@ function limit(resource: number, value: number): Step[] {
   return [step("prlimit64", "set resource limit", [0, resource, { words: [value, value] }, 0], ["EPERM"])];
 }
 
-function changeRoot(plan: ContainerPlan): Step[] {
+/**
+ * A read-only overlay of the image's layers on `directory`, and a detached copy of the wanted path in it. The working
+ * directory must be that of the layers. The empty `directory` is the lowest layer, because an overlay needs two.
+ */
+function openImage(image: ResolvedImageMount, directory: string): { steps: Step[]; mount: BindMount } {
+  const options = overlayOptions([...image.layers, directory]);
+  const copy = step("open_tree", "open image volume", [AT_FDCWD, directory + image.path, OPEN_TREE_CLONE | O.CLOEXEC]);
+  const flags = MS.RDONLY | MS.NODEV | MS.NOSUID;
+  return {
+    steps: [
+      makeDirectory(directory),
+      step("mount", "mount image volume", ["overlay", directory, "overlay", flags, options]),
+      copy,
+    ],
+    mount: { ...image, fd: { resultOf: copy }, source: "image volume" },
+  };
+}
+
+function overlayOptions(layers: readonly string[], ...others: readonly string[]): string {
+  const options = [`lowerdir=${layers.join(":")}`, ...others].join(",");
+  if (Buffer.byteLength(options) > mountOptionsMax)
+    throw new RangeError(`image has too many layers (${layers.length})`);
+  return options;
+}
+
+/** `onHost`: steps that run in the directory of the layers, while the host is still visible. */
+function changeRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
   return [
     ...enterSession(plan),
     ...(plan.cgroups ? [step("unshare", "unshare cgroup namespace", [CLONE.NEWCGROUP])] : []),
     ...mountRoot(plan),
+    ...onHost,
     step("chdir", `chdir ${plan.rootDirectory}`, [plan.rootDirectory]),
     ...pivot,
     ...mountAt("/proc", "proc", restricted),
@@ -254,7 +286,7 @@ function changeRoot(plan: ContainerPlan): Step[] {
  * forks: the second process has namespaces that belong to the users of the container. The kernel lets it mount /proc
  * and /sys only while it still sees those of the host.
  */
-function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers): Step[] {
+function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers, onHost: readonly Step[]): Step[] {
   const { layersDirectory, rootDirectory } = plan;
   const root = step("open_tree", "open root file system", [AT_FDCWD, rootDirectory, OPEN_TREE_CLONE | O.CLOEXEC]);
   const flags = users.cloneFlags | (plan.cgroups ? CLONE.NEWCGROUP : 0);
@@ -263,6 +295,7 @@ function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers): Step[] 
   const sys = newFileSystem("sysfs", MOUNT_ATTR.NOSUID | MOUNT_ATTR.NODEV | MOUNT_ATTR.NOEXEC | readOnly);
   return [
     ...mountRoot(plan, moveMount(users.layers, layersDirectory, "mount the layers for the users of the container")),
+    ...onHost,
     root,
     ...enterUsers(users),
     ...inNewNamespaces(flags, users.pidNamespace),
@@ -287,16 +320,13 @@ const pivot: readonly Step[] = [
 ];
 
 function mountRoot(plan: ContainerPlan, ...before: readonly Step[]): Step[] {
-  const overlay = [
-    `lowerdir=${plan.lowerDirectories.join(":")}`,
+  const overlay = overlayOptions(
+    plan.lowerDirectories,
     `upperdir=${plan.upperDirectory}`,
     `workdir=${plan.workDirectory}`,
     // No upper directory is mounted twice. Without `volatile` the kernel syncs the whole disk when a container ends.
     "volatile",
-  ].join(",");
-  if (Buffer.byteLength(overlay) > mountOptionsMax) {
-    throw new RangeError(`image has too many layers (${plan.lowerDirectories.length})`);
-  }
+  );
   const flags = plan.security.privileged ? 0 : MS.NODEV;
   return [
     // Slave, not private: a file system that the host unmounts must not stay mounted in this copy.
@@ -336,6 +366,12 @@ function mountCgroups(layout: CgroupLayout | undefined, flags: number): Step[] {
     ...[...hierarchies.values()].flatMap((controllers) =>
       mountAt(`${target}/${controllers.join(",")}`, "cgroup", flags, controllers.join(",")),
     ),
+    // Programs look for a controller under its own name, also where several share a hierarchy.
+    ...[...hierarchies.values()]
+      .filter((controllers) => controllers.length > 1)
+      .flatMap((all) =>
+        all.map((name) => step("symlinkat", `link ${name}`, [all.join(","), AT_FDCWD, `${target}/${name}`])),
+      ),
     step("mount", "protect cgroup", ["none", target, 0, MS.REMOUNT | MS.BIND | flags, 0]),
   ];
 }

@@ -36,6 +36,7 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
       runAsUserName: security.runAsUserName,
       runAsGroup: security.runAsGroup,
       supplementalGroups: security.supplementalGroups,
+      hasStrictGroups: security.hasStrictGroups,
       passwd: context.passwd,
       group: context.group,
     });
@@ -77,6 +78,9 @@ function resolveEnvironment(context: ProcessContext, home: string): readonly str
   return [...values].map(([name, value]) => `${name}=${value}`);
 }
 
-export function resolveStopSignal(image: ImageProcessConfig): number {
-  return parseSignal(image.stopSignal) ?? signals.SIGTERM;
+export function resolveStopSignal({ stopSignal }: ContainerConfig, image: ImageProcessConfig): number {
+  if (stopSignal === undefined) return parseSignal(image.stopSignal) ?? signals.SIGTERM;
+  const signal = parseSignal(stopSignal);
+  if (signal === undefined) throw new RuntimeError("CreateFailed", `unknown stop signal ${stopSignal}`);
+  return signal;
 }

@@ -30,8 +30,19 @@ export interface ContainerRecord {
   readonly imageId: string;
   /** Directories below the layer directory, topmost first. */
   readonly layers: readonly string[];
+  /** Absent: none. */
+  readonly imageMounts?: readonly ResolvedImageMount[];
   readonly process: ProcessSpec;
   readonly stopSignal: number;
+}
+
+export interface ResolvedImageMount {
+  /** As `ContainerRecord.layers`. */
+  readonly layers: readonly string[];
+  /** Absolute within the image, and free of symbolic links. */
+  readonly path: string;
+  readonly isDirectory: boolean;
+  readonly containerPath: string;
 }
 
 /** The process with all defaults resolved, as execve gets it. */

@@ -7,6 +7,7 @@ export interface UserRequest {
   readonly runAsUserName?: string | undefined;
   readonly runAsGroup?: number | undefined;
   readonly supplementalGroups: readonly number[];
+  readonly hasStrictGroups?: boolean | undefined;
   /** Contents of the image's files; empty when it has none. */
   readonly passwd: string;
   readonly group: string;
@@ -15,7 +16,7 @@ export interface UserRequest {
 export interface ResolvedUser {
   readonly uid: number;
   readonly gid: number;
-  /** Includes the groups that /etc/group lists the user in, as upstream's default policy `Merge`. */
+  /** Includes the groups that /etc/group lists the user in, unless `hasStrictGroups` is set. */
   readonly groups: readonly number[];
   readonly home: string;
 }
@@ -43,9 +44,10 @@ export function resolveUser(request: UserRequest): ResolvedUser {
   const rootEntry = wanted === "" ? users.find((user) => user.uid === 0) : entry;
   const gid = request.runAsGroup ?? (explicit ? undefined : findGroup(groups, imageGroup)) ?? rootEntry?.gid ?? 0;
 
-  const listed = rootEntry
-    ? groups.filter((group) => group.members.includes(rootEntry.name)).map(({ gid }) => gid)
-    : [];
+  const listed =
+    rootEntry && !request.hasStrictGroups
+      ? groups.filter((group) => group.members.includes(rootEntry.name)).map(({ gid }) => gid)
+      : [];
   const all = [gid, ...request.supplementalGroups, ...listed];
   return { uid, gid, groups: [...new Set(all)], home: rootEntry?.home || "/" };
 }

@@ -12,7 +12,8 @@ interface Exit {
 export const killed: Exit = { code: 137, signal: 9 };
 
 export class SimulatedContainer {
-  readonly config: ContainerConfig;
+  /** With the resources of the last update. */
+  config: ContainerConfig;
   readonly script: ContainerScript;
   readonly records: LogRecord[] = [];
   status: ContainerStatus;
@@ -35,6 +36,7 @@ export class SimulatedContainer {
     readonly onChange: () => void;
   }) {
     const { config } = of;
+    const { runAsUser: uid = 0, runAsGroup: gid = 0, supplementalGroups } = config.security;
     this.config = config;
     this.script = of.script;
     this.#clock = of.clock;
@@ -54,6 +56,7 @@ export class SimulatedContainer {
       message: "",
       image: config.image,
       imageId: of.imageId,
+      user: { uid, gid, groups: [...new Set([gid, ...supplementalGroups])] },
       labels: config.labels,
       annotations: config.annotations,
     };

@@ -5,6 +5,7 @@
 import type { World } from "../../../lib/base/index.ts";
 import {
   type ByteStream,
+  type CgroupResources,
   type ContainerConfig,
   type ContainerDiskSpace,
   type ContainerStatus,
@@ -32,7 +33,7 @@ export interface SimulatedRuntime extends Runtime {
   /** The sandbox dies with all its containers, as after a reboot. */
   killSandbox(sandboxId: string): void;
   log(containerId: string, line: string, stream?: "stdout" | "stderr"): void;
-  /** The configuration that the container was created with. */
+  /** The configuration that the container was created with, and the resources of its last update. */
   configOf(containerId: string): ContainerConfig;
   sandboxConfigOf(sandboxId: string): SandboxConfig;
   /**
@@ -61,7 +62,7 @@ export function createSimulatedRuntime(options: SimulatedRuntimeOptions): Simula
 }
 
 interface Sandbox {
-  readonly config: SandboxConfig;
+  config: SandboxConfig;
   status: SandboxStatus;
   /** Containers may run until this time of `fenceClockMs`. */
   fenceEndMs: number;
@@ -95,7 +96,9 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
   }
 
   async version() {
-    return { runtimeName: "simulated", runtimeVersion: "1.0.0", userNamespaces: true };
+    const mounts = { imageMounts: true, recursiveReadOnlyMounts: true };
+    const users = { userNamespaces: true, supplementalGroupsPolicy: true };
+    return { runtimeName: "simulated", runtimeVersion: "1.0.0", podCgroups: true, ...mounts, ...users };
   }
 
   async usage(): Promise<readonly SandboxUsage[]> {
@@ -162,6 +165,12 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     this.#notify(id);
   }
 
+  async updateSandboxResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#count("updateSandboxResources");
+    const sandbox = this.#sandbox(id);
+    sandbox.config = { ...sandbox.config, resources };
+  }
+
   fenceClockMs(): number {
     return this.#world.clock.monotonicMs();
   }
@@ -182,8 +191,8 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
       ({ status }) => status.name === config.name && status.attempt === config.attempt,
     );
     if (existing) return existing.status.id;
-    const image = this.images.get(config.image);
-    if (!image) throw new RuntimeError("ImageNotFound", `image ${config.image} is not present`);
+    const image = this.#image(config.image);
+    for (const mount of config.imageMounts ?? []) this.#image(mount.image);
     const script = this.#options.script?.(config, sandbox.config) ?? {};
     if (script.createError) throw new RuntimeError("CreateFailed", script.createError);
     const id = this.#newId();
@@ -211,6 +220,12 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     }
     if (sandbox.status.state !== "ready") throw new RuntimeError("NotRunning", "the sandbox is not ready");
     container.start();
+  }
+
+  async updateContainerResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#count("updateContainerResources");
+    const container = this.#running(id);
+    container.config = { ...container.config, resources: { ...container.config.resources, ...resources } };
   }
 
   async stopContainer(id: string, graceSeconds: number): Promise<void> {
@@ -299,6 +314,12 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
     const sandbox = this.#sandboxes.get(id);
     if (!sandbox) throw new RuntimeError("NotFound", `sandbox ${id} not found`);
     return sandbox;
+  }
+
+  #image(reference: string) {
+    const image = this.images.get(reference);
+    if (!image) throw new RuntimeError("ImageNotFound", `image ${reference} is not present`);
+    return image;
   }
 
   #container(id: string): SimulatedContainer {

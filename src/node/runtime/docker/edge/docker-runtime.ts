@@ -9,9 +9,17 @@ import { join } from "node:path/posix";
 import type Docker from "dockerode";
 import type { World } from "../../../../lib/base/index.ts";
 import type { PodNetwork } from "../../../network/index.ts";
+import {
+  type CgroupLayout,
+  createCgroup,
+  detectCgroups,
+  removeCgroup,
+  updateCgroup,
+} from "../../embedded/edge/cgroup.ts";
 import { readNodeStats } from "../../edge/node-stats.ts";
 import {
   type ByteStream,
+  type CgroupResources,
   type ContainerConfig,
   type ContainerDiskSpace,
   type ContainerStatus,
@@ -32,6 +40,7 @@ import {
   containerOptions,
   type DaemonFacts,
   labels,
+  resourceOptions,
   sandboxName,
   sandboxOptions,
 } from "../create-options.ts";
@@ -69,6 +78,8 @@ class DockerRuntime implements Runtime {
   #daemon: DaemonFacts = { hasCgroupPaths: false };
   /** Where the daemon keeps images, if it runs on this machine. */
   #imageDirectory: string | undefined;
+  /** Absent: pods have no control groups of their own. */
+  #cgroups: CgroupLayout | undefined;
   #started: Promise<void> | undefined;
 
   constructor(options: DockerRuntimeOptions) {
@@ -91,7 +102,10 @@ class DockerRuntime implements Runtime {
 
   async version() {
     const { Version } = await (await this.#docker()).version();
-    return { runtimeName: "docker", runtimeVersion: Version, userNamespaces: false };
+    const mounts = { imageMounts: false, recursiveReadOnlyMounts: false };
+    const users = { userNamespaces: false, supplementalGroupsPolicy: false };
+    const podCgroups = this.#cgroups !== undefined;
+    return { runtimeName: "docker", runtimeVersion: Version, podCgroups, ...mounts, ...users };
   }
 
   onChange(listener: (sandboxId: string) => void): () => void {
@@ -123,6 +137,7 @@ class DockerRuntime implements Runtime {
     await mkdir(directory, { recursive: true });
     await writeFile(join(directory, "resolv.conf"), resolvConf(config));
     await writeFile(join(directory, "sandbox.json"), JSON.stringify(config));
+    if (config.resources) await this.updateSandboxResources(id, config.resources);
     try {
       if (!config.hostNetwork) await this.#attachNetwork(record, config.portMappings);
     } catch (error) {
@@ -148,7 +163,17 @@ class DockerRuntime implements Runtime {
     await this.stopSandbox(id);
     await Promise.all(this.#containers.ofSandbox(id).map((each) => this.removeContainer(each.id)));
     await this.removeContainer(id);
+    const config = await this.#configOf(id).catch(() => undefined);
+    if (config && this.#cgroups) removeCgroup(this.#cgroups, config.cgroupParent);
     await rm(this.#directoryOf(id), { recursive: true, force: true });
+  }
+
+  async updateSandboxResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#containers.require(id);
+    if (!this.#cgroups) return;
+    const { cgroupParent } = await this.#configOf(id);
+    createCgroup(this.#cgroups, cgroupParent);
+    updateCgroup(this.#cgroups, cgroupParent, resources);
   }
 
   fenceClockMs(): number {
@@ -161,9 +186,10 @@ class DockerRuntime implements Runtime {
 
   async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
     if (config.hooks?.length) throw new RuntimeError("CreateFailed", "Docker runs no hooks for devices");
+    if (config.imageMounts?.length) throw new RuntimeError("Unsupported", "the docker runtime has no image volumes");
     this.#requireRunning(sandboxId, "sandbox");
     const directory = this.#directoryOf(sandboxId);
-    const sandbox = (await Bun.file(join(directory, "sandbox.json")).json()) as SandboxConfig;
+    const sandbox = await this.#configOf(sandboxId);
     const context = {
       owner: this.#owner,
       sandboxId,
@@ -185,6 +211,15 @@ class DockerRuntime implements Runtime {
       throw new RuntimeError(isGone ? "NotFound" : "StartFailed", messageOf(error), error);
     } finally {
       await this.#containers.refresh(id);
+    }
+  }
+
+  async updateContainerResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#requireRunning(id, "container");
+    try {
+      await (await this.#container(id)).update(resourceOptions(resources));
+    } catch (error) {
+      throw new RuntimeError("UpdateFailed", messageOf(error), error);
     }
   }
 
@@ -245,6 +280,7 @@ class DockerRuntime implements Runtime {
     try {
       const info = (await (await this.#docker()).info()) as { CgroupDriver?: string; DockerRootDir?: string };
       this.#daemon = { hasCgroupPaths: info.CgroupDriver === "cgroupfs" };
+      this.#cgroups = this.#daemon.hasCgroupPaths ? detectCgroups() : undefined;
       this.#imageDirectory = info.DockerRootDir;
     } catch (error) {
       const message = `no Docker daemon answers: ${messageOf(error)}. Start one, or set DOCKER_HOST.`;
@@ -291,6 +327,10 @@ class DockerRuntime implements Runtime {
     const record = this.#containers.require(id);
     if (isRunning(record)) return record;
     throw new RuntimeError("NotRunning", `${what} ${id} is not ${what === "sandbox" ? "ready" : "running"}`);
+  }
+
+  #configOf(sandboxId: string): Promise<SandboxConfig> {
+    return Bun.file(join(this.#directoryOf(sandboxId), "sandbox.json")).json();
   }
 
   #directoryOf(sandboxId: string): string {

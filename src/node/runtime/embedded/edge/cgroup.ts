@@ -6,7 +6,7 @@
  */
 import { existsSync, mkdirSync, openSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { ContainerResources } from "../../types.ts";
+import { type CgroupResources, type ContainerResources, RuntimeError } from "../../types.ts";
 import { kill } from "../../../../lib/linux/edge/index.ts";
 
 export interface CgroupLayout {
@@ -51,15 +51,7 @@ export function createCgroup(
 ): void {
   if (layout.version === 2) enableControllers(layout.mounts["unified"]!, path);
   for (const directory of cgroupDirectories(layout, path)) mkdirSync(directory, { recursive: true });
-  if (!resources) return;
-  const settings = settingsOf(layout, resources);
-  for (const { controller, file, value, optional } of settings) {
-    const mountPoint = layout.mounts[layout.version === 1 ? controller : "unified"];
-    if (mountPoint === undefined) continue;
-    const target = join(mountPoint, path, file);
-    if (optional && !existsSync(target)) continue;
-    writeFileSync(target, value);
-  }
+  if (resources) writeSettings(layout, path, settingsOf(layout, resources));
 }
 
 function settingsOf(
@@ -68,6 +60,47 @@ function settingsOf(
 ): readonly CgroupSetting[] {
   if (!("cpuShares" in resources)) return pidsSettings(resources.pidsLimit);
   return version === 1 ? v1Settings(resources) : v2Settings(resources);
+}
+
+/** Replaces the limits of a group that exists. Throws RuntimeError `UpdateFailed`; some limits may be set then. */
+export function updateCgroup(layout: CgroupLayout, path: string, resources: CgroupResources): void {
+  try {
+    writeSettings(layout, path, updateSettings(layout.version, resources));
+  } catch (error) {
+    throw new RuntimeError("UpdateFailed", `cannot set the limits of ${path}: ${(error as Error).message}`, error);
+  }
+}
+
+/** Unlike the settings of a new group, these also lift limits. */
+export function updateSettings(version: 1 | 2, resources: CgroupResources): readonly CgroupSetting[] {
+  const lift = (controller: string, file: string, isLifted: boolean): CgroupSetting[] =>
+    isLifted ? [{ controller, file, value: version === 1 ? "-1" : "max", optional: true }] : [];
+  const all = { ...resources, oomScoreAdj: 0, pidsLimit: 0 };
+  if (version === 2) {
+    return [
+      ...lift("cpu", "cpu.max", resources.cpuQuotaUs === 0),
+      ...lift("memory", "memory.max", resources.memoryLimitBytes === 0),
+      // On the group of a pod, this setting would kill all its containers when one of them runs out of memory.
+      ...v2Settings(all).filter(({ file }) => file !== "memory.oom.group"),
+    ];
+  }
+  return [
+    ...lift("cpu", "cpu.cfs_quota_us", resources.cpuQuotaUs === 0),
+    // The kernel refuses a memory limit above the limit of memory plus swap.
+    ...lift("memory", "memory.memsw.limit_in_bytes", true),
+    ...lift("memory", "memory.limit_in_bytes", resources.memoryLimitBytes === 0),
+    ...v1Settings(all),
+  ];
+}
+
+function writeSettings(layout: CgroupLayout, path: string, settings: readonly CgroupSetting[]): void {
+  for (const { controller, file, value, optional } of settings) {
+    const mountPoint = layout.mounts[layout.version === 1 ? controller : "unified"];
+    if (mountPoint === undefined) continue;
+    const target = join(mountPoint, path, file);
+    if (optional && !existsSync(target)) continue;
+    writeFileSync(target, value);
+  }
 }
 
 /** File descriptors of `cgroup.procs`; writing `0` to each moves the writer in. The caller closes them. */

@@ -16,6 +16,7 @@ import { readCriLog } from "../../../logs/edge/read-cri-log.ts";
 import { type EmbeddedImages, EmbeddedImageService } from "../../../images/edge/service.ts";
 import {
   type ByteStream,
+  type CgroupResources,
   type ContainerConfig,
   type ContainerDiskSpace,
   type ContainerStatus,
@@ -35,6 +36,7 @@ import { protectBinary } from "./agent-binary.ts";
 import { detectCgroups } from "../cgroup.ts";
 import { bootTimeMs } from "../shim/fence.ts";
 import { readJson, StateFiles, writeJson } from "../files.ts";
+import { resolveImageMount } from "./image-mounts.ts";
 import { checkHost, readHostFacts } from "./preflight.ts";
 import { resolveProcess, resolveStopSignal } from "../../process-spec.ts";
 import { type ContainerEntry, newSandboxRecord, Sandbox, type SandboxHost } from "./sandbox.ts";
@@ -170,7 +172,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   async version() {
-    return { runtimeName: "kubun", runtimeVersion, userNamespaces: true };
+    const mounts = { imageMounts: true, recursiveReadOnlyMounts: true };
+    const users = { userNamespaces: true, supplementalGroupsPolicy: true };
+    return { runtimeName: "kubun", runtimeVersion, podCgroups: true, ...mounts, ...users };
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
@@ -220,6 +224,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     await this.#locks.run(sandboxId, () => this.#stopSandbox(sandboxId));
   }
 
+  async updateSandboxResources(sandboxId: string, resources: CgroupResources): Promise<void> {
+    this.#sandbox(sandboxId).updateResources(resources);
+  }
+
   fenceClockMs(): number {
     return bootTimeMs();
   }
@@ -253,8 +261,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       );
       if (existing) return existing.record.id;
       if (!sandbox.live) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
-      const image = this.images.find(config.image);
-      if (!image) throw new RuntimeError("ImageNotFound", `image "${config.image}" not found`);
+      const image = this.#image(config.image);
       const record: ContainerRecord = {
         version: recordVersion,
         id: this.#newId(),
@@ -262,7 +269,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
         createdAtMs: this.#world.clock.now(),
         config,
         imageId: image.repoDigests[0] ?? image.id,
-        layers: image.layers.map(String).toReversed(),
+        layers: layersOf(image),
+        imageMounts: config.imageMounts?.map((each) =>
+          resolveImageMount(host, each, layersOf(this.#image(each.image))),
+        ),
         process: resolveProcess({
           config,
           image: image.process,
@@ -270,7 +280,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
           passwd: this.images.readFile(image, "etc/passwd"),
           group: this.images.readFile(image, "etc/group"),
         }),
-        stopSignal: resolveStopSignal(image.process),
+        stopSignal: resolveStopSignal(config, image.process),
       };
       const own = containerPath(host, record.id);
       for (const name of ["", "upper", "work", "root"])
@@ -291,6 +301,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       // `listContainers` shows the new state, also after a failed start.
       await sandbox.until(() => entry.state.state !== "created" || !sandbox.live);
     }
+  }
+
+  async updateContainerResources(containerId: string, resources: CgroupResources): Promise<void> {
+    this.#running(containerId).sandbox.updateResources(resources, containerId);
   }
 
   async stopContainer(containerId: string, graceSeconds: number): Promise<void> {
@@ -487,6 +501,12 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     return sandbox;
   }
 
+  #image(reference: string) {
+    const image = this.images.find(reference);
+    if (!image) throw new RuntimeError("ImageNotFound", `image "${reference}" not found`);
+    return image;
+  }
+
   #findContainer(containerId: string) {
     for (const sandbox of this.#sandboxes.values()) {
       const entry = sandbox.containers.get(containerId);
@@ -520,13 +540,17 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   #layersInUse(): ReadonlySet<number> {
     const entries = [...this.#sandboxes.values()].flatMap((sandbox) => [...sandbox.containers.values()]);
-    return new Set(entries.flatMap(({ record }) => record.layers.map(Number)));
+    const users = entries.flatMap(({ record }) => [record, ...(record.imageMounts ?? [])]);
+    return new Set(users.flatMap(({ layers }) => layers.map(Number)));
   }
 
   #newId(): string {
     return Buffer.from(this.#world.random.bytes(32)).toString("hex");
   }
 }
+
+/** Topmost first. */
+const layersOf = (image: { readonly layers: readonly number[] }) => image.layers.map(String).toReversed();
 
 const logPath = (sandbox: Sandbox, { record }: ContainerEntry): string =>
   join(sandbox.record.config.logDirectory, record.config.logPath);
@@ -558,6 +582,7 @@ function containerStatus({ record, state }: ContainerEntry): ContainerStatus {
     message: state.message,
     image: config.image,
     imageId: record.imageId,
+    user: record.process.user,
     labels: config.labels,
     annotations: config.annotations,
   };

@@ -4,9 +4,9 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setNamespace, unmount, unshare } from "../../../../../lib/linux/edge/index.ts";
 import { CLONE, signals } from "../../../../../lib/linux/index.ts";
-import { type DnsConfig, RuntimeError, type SandboxStatus } from "../../../types.ts";
+import { type CgroupResources, type DnsConfig, RuntimeError, type SandboxStatus } from "../../../types.ts";
 import { mountShm } from "./agent-binary.ts";
-import { type CgroupLayout, createCgroup, removeCgroupUpwards, signalCgroup } from "../cgroup.ts";
+import { type CgroupLayout, createCgroup, removeCgroupUpwards, signalCgroup, updateCgroup } from "../cgroup.ts";
 import { readJson, type StateFiles, writeJson } from "../files.ts";
 import { enterNewUserNamespace } from "./new-user-namespace.ts";
 import type { ShimGreeting } from "../../protocol.ts";
@@ -109,11 +109,18 @@ export class Sandbox {
     writeFileSync(join(own, "hostname"), `${config.hostname}\n`);
     writeResolvConf(join(own, "resolv.conf"), config.dns);
     createCgroup(host.cgroups, sandboxCgroup(host.cgroupRoot, config), { pidsLimit: config.pidsLimit });
+    if (config.resources) this.updateResources(config.resources);
     if (!config.hostIpc) {
       mkdirSync(shmPath(host, id), { recursive: true });
       mountShm(shmPath(host, id));
     }
     return this.#spawnShim();
+  }
+
+  /** Of one container, or without `containerId` of all together. */
+  updateResources(resources: CgroupResources, containerId = ""): void {
+    const { cgroups, cgroupRoot } = this.#host;
+    updateCgroup(cgroups, containerCgroup(cgroupRoot, this.record.config, containerId), resources);
   }
 
   /** Subscribes to the shim's container states. False when no shim answers. */

@@ -63,6 +63,8 @@ export interface ShimContext {
   readonly cgroups: CgroupLayout | undefined;
   /** Pid of the process that holds the shared PID namespace, if the pod has one. */
   readonly pidNamespace: number | undefined;
+  /** Undefined when the container does not run. */
+  readonly pidOf: (containerId: string) => number | undefined;
   /** Absent: the users of the host. */
   readonly users: UserNamespace | undefined;
   /** Milliseconds since the epoch, with a fraction. */
@@ -112,7 +114,8 @@ export class ShimContainer {
     let stdio: Stdio | undefined;
     try {
       if (!this.#context.mayRun()) throw new RuntimeError("StartFailed", "the node is out of touch with the cluster");
-      const { cgroups, children, pidNamespace, users } = this.#context;
+      const { cgroups, children, users } = this.#context;
+      const pidNamespace = this.#context.pidNamespace ?? this.#openTarget(opened);
       if (cgroups) createCgroup(cgroups, this.#cgroup, config.resources);
       const devices = (config.devices ?? []).map((each) => givenDevice(each, this.record.process.user));
       if (cgroups && !config.security.privileged) confineDevices(cgroups, this.#cgroup, permittedDevices(devices));
@@ -124,7 +127,11 @@ export class ShimContainer {
       stdio = config.tty ? openTerminalStdio(devptsFd, uid) : openPipes({ stdin: config.stdin, uid });
       const gate = this.#openGate();
       const plan = {
-        ...this.#containerPlan(opened, config.security.privileged ? [...hostDevices(), ...devices] : devices),
+        ...this.#containerPlan(
+          opened,
+          pidNamespace,
+          config.security.privileged ? [...hostDevices(), ...devices] : devices,
+        ),
         ...this.#processPlan(stdio, opened),
         ...{ devptsFd, gate: gate?.child },
       };
@@ -163,8 +170,23 @@ export class ShimContainer {
   }
 
   #ownNamespaces(): number {
+    return CLONE.NEWNS | (this.#sharesProcesses() ? 0 : CLONE.NEWPID);
+  }
+
+  #sharesProcesses(): boolean {
     const { pidNamespace, sandbox } = this.#context;
-    return CLONE.NEWNS | (pidNamespace !== undefined || sandbox.config.hostPid ? 0 : CLONE.NEWPID);
+    return pidNamespace !== undefined || sandbox.config.hostPid || this.record.config.targetContainerId !== undefined;
+  }
+
+  /** The PID namespace of the target container, if there is one. */
+  #openTarget(opened: number[]): number | undefined {
+    const { targetContainerId } = this.record.config;
+    if (targetContainerId === undefined || this.#context.sandbox.config.hostPid) return undefined;
+    const pid = this.#context.pidOf(targetContainerId);
+    if (pid === undefined)
+      throw new RuntimeError("StartFailed", `target container ${targetContainerId} is not running`);
+    opened.push(openSync(`/proc/${pid}/ns/pid`, "r"));
+    return opened.at(-1);
   }
 
   #openGate(): HookGate | undefined {
@@ -176,9 +198,10 @@ export class ShimContainer {
 
   #containerPlan(
     opened: number[],
+    pidNamespace: number | undefined,
     devices: readonly DeviceNode[],
   ): Omit<ContainerPlan, keyof ProcessPlan | "devptsFd" | "gate"> {
-    const { cgroups, config: shim, sandbox, users, pidNamespace } = this.#context;
+    const { cgroups, config: shim, sandbox, users } = this.#context;
     const { security } = this.record.config;
     const open = (path: string, attributes: Partial<MountAttributes> = {}) => {
       const fd = cloneMountTree(path, { set: 0, propagation: MS.PRIVATE, ...attributes });
@@ -203,6 +226,7 @@ export class ShimContainer {
       workDirectory: `${own}/work`,
       rootDirectory: `${own}/root`,
       ...{ security, mounts, devices, cgroups },
+      imageMounts: this.record.imageMounts,
       shmFd: open(sandbox.config.hostIpc ? "/dev/shm" : shmPath(shim, shim.sandboxId)),
       users: users && {
         ...users,
@@ -243,7 +267,7 @@ export class ShimContainer {
         readOnly: security.readOnlyRootFilesystem,
         propagation: "private" as const,
       }));
-    const mounts = [...defaults, ...config.mounts];
+    const mounts: readonly Mount[] = [...defaults, ...config.mounts];
     const root = new LayeredRoot(this.record.layers.map((layer) => join(layersPath(shim), layer)));
     const points = mountPoints(
       mounts.map((mount) => mount.containerPath),
@@ -252,7 +276,13 @@ export class ShimContainer {
     return mounts.map((mount) => {
       const set = (mount.readOnly ? MOUNT_ATTR.RDONLY : 0) | (security.privileged ? 0 : MOUNT_ATTR.NODEV);
       const userNamespace = users?.namespace;
-      const fd = cloneSource(mount, { set, propagation: propagations[mount.propagation], userNamespace });
+      const { isRecursiveReadOnly, propagation } = mount;
+      const fd = cloneSource(mount, {
+        set,
+        propagation: propagations[propagation],
+        userNamespace,
+        isRecursiveReadOnly,
+      });
       opened.push(fd);
       const isDirectory = fstatSync(fd).isDirectory();
       return { fd, containerPath: points.get(mount.containerPath)!, isDirectory, source: mount.hostPath };
@@ -305,8 +335,8 @@ export class ShimContainer {
 
   /** The kernel ends all processes of an own PID namespace. In a shared one they are killed here. */
   #killRest(): void {
-    const { cgroups, pidNamespace, sandbox } = this.#context;
-    if (!cgroups || (pidNamespace === undefined && !sandbox.config.hostPid)) return;
+    const { cgroups } = this.#context;
+    if (!cgroups || !this.#sharesProcesses()) return;
     while (signalCgroup(cgroups, this.#cgroup, signals.SIGKILL) > 0);
   }
 

@@ -146,6 +146,7 @@ class Shim {
       ...parts,
       pidNamespace: holder === undefined ? undefined : openSync(`/proc/${holder}/ns/pid`, "r"),
       now: () => Date.now() + (performance.now() % 1),
+      pidOf: (containerId) => this.#containers.get(containerId)?.state.pid || undefined,
       formatTime: formatLogTime,
       mayRun: () => !parts.sandbox.config.isFenced || this.#fence.isUp,
       changed: (container) => {
