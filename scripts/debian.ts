@@ -19,6 +19,8 @@ export interface DebianRequest {
   readonly packages: readonly string[];
   /** `sid`, or absent for the machine's own release. */
   readonly suite?: string;
+  /** Also unpacks the packages that these depend on. */
+  readonly withDependencies?: boolean;
   /** The folder for the unpacked files. If it exists, nothing is downloaded. */
   readonly into: string;
 }
@@ -51,8 +53,11 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
     ],
   ];
   await must(["apt-get", ...apt, "update"], work);
-  await must(["apt-get", ...apt, "download", ...request.packages], join(work, "debs"));
-  for (const deb of readdirSync(join(work, "debs")))
+  const download = request.withDependencies
+    ? ["-o", `Dir::Cache::archives=${work}/debs`, "install", "-y", "--download-only", "--no-install-recommends"]
+    : ["download"];
+  await must(["apt-get", ...apt, ...download, ...request.packages], join(work, "debs"));
+  for (const deb of readdirSync(join(work, "debs")).filter((name) => name.endsWith(".deb")))
     await must(["dpkg", "-x", join(work, "debs", deb), join(work, "root")], work);
   try {
     renameSync(join(work, "root"), request.into);

@@ -32,5 +32,12 @@ export async function run(command: readonly string[], options: RunOptions = {}):
   return { code, stdout, stderr };
 }
 
+/** Resolves with the standard output. Rejects with all output if the exit code is not 0. */
+export async function mustRun(command: readonly string[], options: RunOptions = {}): Promise<string> {
+  const { code, stdout, stderr } = await run(command, options);
+  if (code !== 0) throw new Error(`${command.join(" ")}: exit code ${code}\n${stdout}${stderr}`.trim());
+  return stdout;
+}
+
 /** Most programs name the reason of a failure in the last line of their output. */
 export const lastLine = (text: string): string => text.trim().split("\n").at(-1) ?? "";

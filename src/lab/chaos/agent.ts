@@ -13,6 +13,8 @@ export interface AgentOptions<Place extends Machine> {
   readonly directory: string;
   /** Further flags. Default: the store and the control plane are tested, without containers and their network. */
   readonly flags?: readonly string[];
+  /** Default: `agent.log` beside the data directory. */
+  readonly logFile?: string;
 }
 
 const withoutPods = ["--bind", "0.0.0.0", "--runtime", "simulated", "--disable", "proxy,dns", "--replace-after", "20s"];
@@ -71,7 +73,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
   }
 
   async #spawn(command: readonly string[]): Promise<void> {
-    const log = join(this.#root, "agent.log");
+    const log = this.#options.logFile ?? join(this.#root, "agent.log");
     const file = openSync(log, "a");
     const from = readFileSync(log).length;
     const child = Bun.spawn([...this.machine.inside(command)], { stdin: "ignore", stdout: file, stderr: file });
@@ -180,4 +182,11 @@ export class Agent<Place extends Machine = SegmentMachine> {
     const tls = { ca: this.pem("etcd-ca.crt"), cert: this.pem("etcd-client.crt"), key: this.pem("etcd-client.key") };
     return createEtcdStorage({ world: this.#options.world, endpoints: [`https://${this.machine.address}:2379`], tls });
   }
+}
+
+/** The first agent begins a new cluster, and the others join it. */
+export async function startAll([first, ...others]: readonly Agent[]): Promise<void> {
+  await first!.start();
+  const token = (await first!.run(["token", "create", "--uses", "0"])).trim();
+  for (const agent of others) await agent.start({ peer: first!.machine.address, token });
 }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import { sleep } from "../../lib/base/index.ts";
 import { StoreModel, SeededRandom } from "../sim/index.ts";
-import { Agent } from "./agent.ts";
+import { Agent, startAll } from "./agent.ts";
 import { ApiClients } from "./api-clients.ts";
 import { type FaultContext, faults } from "./faults.ts";
 import { packHistory, violationsOf } from "./history-file.ts";
@@ -141,12 +141,6 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     small?.unlimitDisk();
     rmSync(directory, { recursive: true, force: true });
   }
-}
-
-async function startAll([first, ...others]: readonly Agent[]): Promise<void> {
-  await first!.start();
-  const token = (await first!.run(["token", "create", "--uses", "0"])).trim();
-  for (const agent of others) await agent.start({ peer: first!.machine.address, token });
 }
 
 interface MemberLine {

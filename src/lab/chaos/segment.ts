@@ -25,6 +25,8 @@ export interface SegmentMachine extends Machine {
 const bridge = "kubun-chaos";
 const table = "kubun-chaos";
 const network = "192.168.78";
+/** The address of the bridge, at which the machines reach this process. */
+export const gatewayAddress = `${network}.254`;
 /** The end of the machine's wire at the bridge. */
 const deviceOf = (number: number): string => `chaos${number}`;
 
@@ -38,7 +40,7 @@ export class Segment implements Disposable {
     route.setUp(route.link("lo")!.index);
     route.addDevice({ name: bridge, kind: "bridge" });
     const { index } = route.link(bridge)!;
-    route.addAddress({ interfaceIndex: index, address: `${network}.254/24` });
+    route.addAddress({ interfaceIndex: index, address: `${gatewayAddress}/24` });
     route.setUp(index);
     this.machines = Array.from({ length: count }, (_, i) => this.#add(route, index, i + 1));
   }
@@ -73,7 +75,7 @@ export class Segment implements Disposable {
       const eth = own.link("eth0")!.index;
       own.addAddress({ interfaceIndex: eth, address: `${address}/24` });
       own.setUp(eth);
-      own.setRoute({ destination: "0.0.0.0/0", gateway: `${network}.254` });
+      own.setRoute({ destination: "0.0.0.0/0", gateway: gatewayAddress });
     });
     return {
       ...{ number, name: `m${number}`, address },

@@ -1,0 +1,117 @@
+/** Upstream's conformance suite against a cluster of dist/agent (docs/conformance.md):   npm run conformance -- --help */
+import { once } from "node:events";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { type Cluster, startCluster } from "./conformance/cluster.ts";
+import { ensureLayers } from "./conformance/layers.ts";
+import { ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
+import { parseJunit, summarize } from "./conformance/report.ts";
+import { runSuite } from "./conformance/suite.ts";
+
+interface Options {
+  readonly focus?: string;
+  readonly skip?: string;
+  readonly labels?: string;
+  readonly failed?: string;
+  readonly nodes: number;
+  readonly procs: number;
+  readonly results: string;
+  readonly keep?: boolean;
+  readonly specs: boolean;
+  /** The script calls itself for these steps. */
+  readonly step?: "prepare" | "run";
+}
+
+const program = new Command("npm run conformance --")
+  .description(`Runs the end-to-end specs of Kubernetes ${suiteVersion} against a new cluster of dist/agent.`)
+  .argument("[agent flags...]", "after another --: flags for every agent")
+  .option("--focus <regexp>", "the specs to run, also beyond conformance (default: \\[Conformance\\])")
+  .option("--skip <regexp>", "the specs to leave out")
+  .option("--labels <query>", "only specs with such labels: 'Conformance && !Slow'")
+  .addOption(new Option("--failed <junit file>", "the specs that failed in an earlier run").conflicts("focus"))
+  .option("--nodes <number>", "size of the cluster", count, 3)
+  .option("--procs <number>", "specs at a time", count, 4)
+  .option("--results <dir>", "for e2e.log, junit_01.xml and the logs of the agents", "dist/conformance")
+  .option("--keep", "keep the cluster running afterwards, until Ctrl-C")
+  .option("--no-specs", "run no specs; for --keep")
+  .addOption(new Option("--step <name>").hideHelp())
+  .parse();
+const options = program.opts<Options>();
+
+if (options.step === "prepare") {
+  await ensurePrograms();
+  await ensureLayers();
+} else {
+  process.exit(options.step === "run" ? await runInNamespaces() : await prepareAndRun());
+}
+
+/** Downloads and builds while there is a network, then enters new namespaces. Resolves with the exit code. */
+async function prepareAndRun(): Promise<number> {
+  if (process.getuid?.() !== 0) program.error("The nodes need root (namespaces, mounts). Run this with sudo.");
+  mkdirSync(suiteCache, { recursive: true });
+  const self = (step: string) => [process.execPath, import.meta.path, "--step", step, ...process.argv.slice(2)];
+  const output = { stdout: "inherit", stderr: "inherit" } as const;
+  // Of several runs on one machine, one fills the cache.
+  const code = await Bun.spawn(["flock", join(suiteCache, "lock"), ...self("prepare")], output).exited;
+  if (code !== 0) return code;
+  // The child cleans up when its input ends, and so also when this process is killed.
+  const child = Bun.spawn(["unshare", "--net", "--mount", ...self("run")], {
+    ...output,
+    stdin: "pipe",
+    detached: true,
+  });
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => void child.stdin.end());
+  return child.exited;
+}
+
+async function runInNamespaces(): Promise<number> {
+  const stop = new AbortController();
+  const stopped = once(stop.signal, "abort");
+  void Bun.stdin.text().then(() => stop.abort());
+  const focus = chooseSpecs();
+  const results = resolve(options.results);
+  mkdirSync(results, { recursive: true });
+  for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log}").scanSync(results)) rmSync(join(results, file));
+
+  console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
+  await using cluster = await startCluster({ nodes: options.nodes, agentFlags: program.args, results });
+  const kubectl = `${programPath("kubectl")} --kubeconfig ${cluster.kubeconfig}`;
+  console.log(`the cluster is ready:\n  nsenter --target ${process.pid} --net ${kubectl} get nodes`);
+  const hasPassed = !options.specs || (!stop.signal.aborted && (await test(cluster, { focus, results }, stop.signal)));
+  if (options.keep) {
+    console.log(`the cluster runs until Ctrl-C or: kill ${process.ppid}`);
+    await stopped;
+  }
+  return hasPassed ? 0 : 1;
+}
+
+/** Regular expressions for `--focus`. */
+function chooseSpecs(): readonly string[] {
+  if (options.failed === undefined) return [options.focus ?? "\\[Conformance\\]"];
+  const failed = parseJunit(readFileSync(options.failed, "utf8")).filter(({ hasPassed }) => !hasPassed);
+  if (failed.length === 0) program.error(`No spec has failed in ${options.failed}.`);
+  return failed.map(({ name }) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+}
+
+/** Prints the summary. Resolves with true if specs ran, all have passed, and all agents still run. */
+async function test(
+  cluster: Cluster,
+  { focus, results }: { readonly focus: readonly string[]; readonly results: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { procs, labels } = options;
+  const skip = options.skip === undefined ? [] : [options.skip];
+  const isSuccess = await runSuite({ focus, skip, labels, procs, kubeconfig: cluster.kubeconfig, results, signal });
+  const junit = join(results, "junit_01.xml");
+  const specs = existsSync(junit) ? parseJunit(readFileSync(junit, "utf8")) : [];
+  console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${join(results, "e2e.log")}.`);
+  const crashed = cluster.crashed();
+  for (const name of crashed) console.log(`The agent of ${name} has ended. See ${join(results, `${name}.log`)}.`);
+  return isSuccess && specs.length > 0 && crashed.length === 0;
+}
+
+function count(text: string): number {
+  if (!/^[1-9]\d?$/.test(text)) throw new InvalidArgumentError("It must be a number from 1 to 99.");
+  return Number(text);
+}

@@ -1,0 +1,36 @@
+/** What stands in for the images of `registry.k8s.io`. Upstream's Dockerfiles in `test/images` say what each must hold. */
+import type { LayerName } from "./layers.ts";
+
+export interface Image {
+  /** The lowest first. */
+  readonly layers: readonly LayerName[];
+  /** As in the `config` of an OCI image. */
+  readonly config: {
+    readonly Entrypoint?: readonly string[];
+    readonly Cmd?: readonly string[];
+    readonly User?: string;
+  };
+}
+
+const webServer = (pages: LayerName): Image => ({
+  layers: ["debian", "agnhost", pages],
+  config: { Entrypoint: ["/agnhost"], Cmd: ["test-webserver"] },
+});
+
+/** By repository. Every tag of a repository has the same files. */
+export const images: Readonly<Record<string, Image>> = {
+  "e2e-test-images/agnhost": { layers: ["debian", "agnhost"], config: { Entrypoint: ["/agnhost"], Cmd: ["pause"] } },
+  "e2e-test-images/busybox": { layers: ["busybox"], config: { Cmd: ["sh"] } },
+  "e2e-test-images/glibc-dns-testing": { layers: ["debian"], config: { Cmd: ["bash"] } },
+  "e2e-test-images/kitten": webServer("kitten"),
+  "e2e-test-images/nautilus": webServer("nautilus"),
+  "e2e-test-images/nginx": { layers: ["debian", "nginx"], config: { Cmd: ["nginx", "-g", "daemon off;"] } },
+  "e2e-test-images/nonewprivs": { layers: ["busybox", "nonewprivs"], config: { Cmd: ["nnp"] } },
+  "e2e-test-images/nonroot": { layers: ["busybox"], config: { Cmd: ["sh"], User: "1234" } },
+  "e2e-test-images/sample-apiserver": {
+    layers: ["busybox", "sample-apiserver"],
+    config: { Entrypoint: ["/sample-apiserver"] },
+  },
+  etcd: { layers: ["debian", "etcd"], config: { Cmd: ["etcd"] } },
+  pause: { layers: ["pause"], config: { Entrypoint: ["/pause"], User: "65535:65535" } },
+};

@@ -1,0 +1,162 @@
+/** The layers of the suite's images: tar files in the cache, made from Debian packages and Go programs. */
+import { createHash } from "node:crypto";
+import * as fs from "node:fs";
+import { dirname, join } from "node:path";
+import { unpackDebianPackages } from "../debian.ts";
+import { mustRun } from "../run.ts";
+import { type Program, programPath, suiteCache, upstreamSource } from "./programs.ts";
+
+export interface Layer {
+  readonly path: string;
+  /** `sha256:…` */
+  readonly digest: string;
+  readonly size: number;
+}
+
+/** The Debian release that the images are made from. */
+const suite = "trixie";
+
+/** Each function fills an empty root file system. */
+const layers = {
+  async busybox(root) {
+    await root.addBusybox("bin");
+    // Debian's busybox drops variables with names like `data-1` from the environment, which some specs look for with
+    // `sh -c env`. Other specs expect the messages of busybox from `/bin/sh`.
+    root.copy(join(await debian("shells"), "usr/bin/bash-static"), "usr/local/bin/sh");
+  },
+  async debian(root) {
+    await mustRun(["cp", "-a", `${await debian("tools")}/.`, root.path]);
+    for (const unused of ["doc", "locale", "man"]) fs.rmSync(join(root.path, "usr/share", unused), { recursive: true });
+    root.link("usr/bin/sh", "bash");
+    root.link("usr/bin/nc", "nc.openbsd");
+    root.write("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n");
+    await root.addBusybox("usr/bin");
+  },
+  agnhost(root) {
+    root.addProgram("agnhost", "agnhost");
+    root.link("agnhost-2", "agnhost");
+    for (const file of ["localhost.crt", "localhost.key"]) root.copy(imageFile(`agnhost/porter/${file}`), file);
+    root.addFolder("uploads");
+    root.write("etc/passwd", `${users}user-defined-in-image:x:1000:1000::/home:/bin/sh\n`);
+    root.write(
+      "etc/group",
+      `${groups}user-defined-in-image:x:1000:\ngroup-defined-in-image:x:50000:user-defined-in-image\n`,
+    );
+  },
+  nginx(root) {
+    root.write("usr/share/nginx/html/index.html", "<html><body><h1>Welcome to nginx!</h1></body></html>\n");
+    root.write(
+      "etc/nginx/nginx.conf",
+      "user nobody nogroup; pid /run/nginx.pid; error_log stderr; events {}\n" +
+        "http { access_log /dev/stdout; server { listen 80; root /usr/share/nginx/html; } }\n",
+    );
+  },
+  kitten: (root) => fs.cpSync(imageFile("kitten/html"), root.path, { recursive: true }),
+  nautilus: (root) => fs.cpSync(imageFile("nautilus/html"), root.path, { recursive: true }),
+  nonewprivs: (root) => root.addProgram("nnp", "usr/local/bin/nnp", 0o6755),
+  pause: (root) => root.addProgram("pause", "pause"),
+  "sample-apiserver": (root) => root.addProgram("sample-apiserver", "sample-apiserver"),
+  etcd: async (root) => root.copy(join(await debian("etcd"), "usr/bin/etcd"), "usr/local/bin/etcd"),
+} as const satisfies Record<string, (root: Root) => void | Promise<void>>;
+
+export type LayerName = keyof typeof layers;
+
+const packageSets = {
+  shells: { packages: ["busybox-static", "bash-static"] },
+  etcd: { packages: ["etcd-server"] },
+  tools: {
+    packages: "base-files bash bind9-dnsutils curl iperf iproute2 libc-bin netcat-openbsd nginx socat".split(" "),
+    withDependencies: true,
+  },
+};
+
+const debian = (set: keyof typeof packageSets): Promise<string> =>
+  unpackDebianPackages({ ...packageSets[set], suite, into: join(suiteCache, "debian", set) });
+
+const imageFile = (path: string): string => join(upstreamSource, "test", "images", path);
+
+const users = "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/home:/bin/false\n";
+const groups = "root:x:0:\nnogroup:x:65534:\n";
+
+/** A change of this file makes new layers. */
+const folder = join(suiteCache, "layers", Bun.hash(fs.readFileSync(import.meta.path)).toString(16));
+const recordPath = join(folder, "layers.json");
+
+/** The layers that `ensureLayers` has made. */
+export const cachedLayers = (): Readonly<Record<LayerName, Layer>> => JSON.parse(fs.readFileSync(recordPath, "utf8"));
+
+/** Makes the layers if they are not in the cache. The programs must be built. */
+export async function ensureLayers(): Promise<void> {
+  if (fs.existsSync(recordPath)) return;
+  console.log("making the images");
+  fs.rmSync(folder, { recursive: true, force: true });
+  const made: Record<string, Layer> = {};
+  for (const [name, fill] of Object.entries(layers)) {
+    const root = new Root(join(folder, name));
+    await fill(root);
+    made[name] = await root.pack();
+  }
+  fs.writeFileSync(recordPath, JSON.stringify(made));
+}
+
+/** A folder that becomes a layer. The paths of its methods are relative to it. */
+class Root {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+    this.addFolder(".");
+  }
+
+  addFolder(path: string): void {
+    fs.mkdirSync(join(this.path, path), { recursive: true });
+  }
+
+  write(path: string, text: string): void {
+    fs.writeFileSync(this.#prepare(path), text);
+  }
+
+  copy(source: string, path: string): void {
+    fs.copyFileSync(source, this.#prepare(path));
+  }
+
+  /** Keeps a file that is there already. */
+  link(path: string, target: string): void {
+    const full = this.#prepare(path);
+    if (!fs.lstatSync(full, { throwIfNoEntry: false })) fs.symlinkSync(target, full);
+  }
+
+  addProgram(program: Program, path: string, mode = 0o755): void {
+    this.copy(programPath(program), path);
+    fs.chmodSync(join(this.path, path), mode);
+  }
+
+  /** Adds busybox with links for all its commands, and the files that every system has. */
+  async addBusybox(bin: string): Promise<void> {
+    const busybox = join(await debian("shells"), "usr/bin/busybox");
+    this.copy(busybox, join(bin, "busybox"));
+    for (const command of (await mustRun([busybox, "--list"])).trim().split("\n"))
+      this.link(join(bin, command), "busybox");
+    for (const path of ["home", "root", "tmp", "var"]) this.addFolder(path);
+    fs.chmodSync(join(this.path, "tmp"), 0o1777);
+    this.write("etc/passwd", users);
+    this.write("etc/group", groups);
+  }
+
+  /** Replaces the folder by a tar file. */
+  async pack(): Promise<Layer> {
+    const path = `${this.path}.tar`;
+    await mustRun(["tar", "--owner=0", "--group=0", "--numeric-owner", "-C", this.path, "-cf", path, "."]);
+    fs.rmSync(this.path, { recursive: true });
+    const bytes = fs.readFileSync(path);
+    return { path, digest: digestOf(bytes), size: bytes.length };
+  }
+
+  #prepare(path: string): string {
+    this.addFolder(dirname(path));
+    return join(this.path, path);
+  }
+}
+
+export const digestOf = (bytes: Uint8Array | string): string =>
+  `sha256:${createHash("sha256").update(bytes).digest("hex")}`;

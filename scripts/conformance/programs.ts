@@ -1,0 +1,87 @@
+/** Upstream's test program and the programs of its images, built from their Go modules into .cache/tools. */
+import { existsSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { findGo } from "../go-programs.ts";
+import { mustRun } from "../run.ts";
+
+/** The release of Kubernetes whose suite is run. */
+export const suiteVersion = "v1.37.2";
+
+/** Holds the programs, the module that they are built in, and the layers of the images. */
+export const suiteCache = resolve(import.meta.dir, "..", "..", ".cache", "tools", `conformance-${suiteVersion}`);
+
+/** A link to the source of `k8s.io/kubernetes`, which has the data files of some images. */
+export const upstreamSource = join(suiteCache, "source");
+
+/** The arguments of `go` that build each program. */
+const programs = {
+  "e2e.test": ["test", "-c", "-vet=off", "k8s.io/kubernetes/test/e2e"],
+  ginkgo: ["build", "github.com/onsi/ginkgo/v2/ginkgo"],
+  kubectl: ["build", "k8s.io/kubernetes/cmd/kubectl"],
+  agnhost: ["build", "k8s.io/kubernetes/test/images/agnhost"],
+  nnp: ["build", "k8s.io/kubernetes/test/images/nonewprivs"],
+  "sample-apiserver": ["build", "k8s.io/sample-apiserver"],
+  pause: ["build", join(import.meta.dir, "pause.go")],
+} as const;
+
+export type Program = keyof typeof programs;
+
+const goEnvironment = {
+  CGO_ENABLED: "0",
+  GOFLAGS: "-buildvcs=false -mod=mod -gcflags=all=-dwarf=false",
+  GOTOOLCHAIN: "local",
+};
+
+/** Where the program is after `ensurePrograms`. */
+export const programPath = (program: Program): string => join(suiteCache, "bin", program);
+
+/** Builds the programs that are not in the cache. Rejects with the output of `go`. */
+export async function ensurePrograms(): Promise<void> {
+  const missing = (Object.keys(programs) as Program[]).filter((program) => !existsSync(programPath(program)));
+  if (missing.length === 0) return;
+  const go = await findGo();
+  const module = await ensureModule(go);
+  for (const program of missing) {
+    console.log(`building ${program} ${suiteVersion}`);
+    const [verb, ...words] = programs[program];
+    const unfinished = `${programPath(program)}.part`;
+    await mustRun([go, verb, "-o", unfinished, `-ldflags=${linkerFlags()}`, ...words], {
+      cwd: module,
+      env: goEnvironment,
+    });
+    renameSync(unfinished, programPath(program));
+  }
+}
+
+/**
+ * `k8s.io/kubernetes` replaces its libraries by folders that are not part of the module. A module that requires it
+ * must replace them by their releases.
+ */
+async function ensureModule(go: string): Promise<string> {
+  const module = join(suiteCache, "module");
+  if (existsSync(upstreamSource)) return module;
+  mkdirSync(module, { recursive: true });
+  const download = [go, "mod", "download", "-json", `k8s.io/kubernetes@${suiteVersion}`];
+  const { Dir } = JSON.parse(await mustRun(download, { cwd: module, env: goEnvironment })) as { Dir: string };
+  const upstream = readFileSync(join(Dir, "go.mod"), "utf8");
+  const libraries = [...upstream.matchAll(/^\s*(\S+) => \.\/staging\//gm)].map(([, name]) => name);
+  const lines = [
+    "module conformance",
+    /^go .*$/m.exec(upstream)![0],
+    `require k8s.io/kubernetes ${suiteVersion}`,
+    ...libraries.map((name) => `replace ${name} => ${name} ${suiteVersion.replace("v1.", "v0.")}`),
+  ];
+  writeFileSync(join(module, "go.mod"), `${lines.join("\n")}\n`);
+  symlinkSync(Dir, upstreamSource);
+  return module;
+}
+
+/** Upstream's programs get their version from the linker. */
+function linkerFlags(): string {
+  const [major, minor] = suiteVersion.slice(1).split(".");
+  const values = Object.entries({ gitVersion: suiteVersion, gitMajor: major, gitMinor: minor });
+  const packages = ["k8s.io/component-base/version", "k8s.io/client-go/pkg/version"];
+  return ["-s -w", ...packages.flatMap((path) => values.map(([name, value]) => `-X ${path}.${name}=${value}`))].join(
+    " ",
+  );
+}

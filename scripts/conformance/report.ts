@@ -1,0 +1,52 @@
+/** Reads the JUnit file of a run, and makes a summary by area. */
+
+export interface SpecResult {
+  /** The full text, as `--focus` matches it. */
+  readonly name: string;
+  readonly hasPassed: boolean;
+  readonly seconds: number;
+  /** Of a failure. */
+  readonly message: string;
+}
+
+/** The specs that ran. A step of the suite itself, such as its set-up, is among them only if it failed. */
+export function parseJunit(xml: string): readonly SpecResult[] {
+  return xml
+    .split("<testcase ")
+    .slice(1)
+    .flatMap((element) => {
+      const attribute = (name: string) => unescapeXml(new RegExp(`\\b${name}="([^"]*)"`).exec(element)?.[1] ?? "");
+      const [name, status] = [attribute("name"), attribute("status")];
+      const hasPassed = status === "passed";
+      if (status === "skipped" || status === "pending" || (hasPassed && !name.startsWith("[It] "))) return [];
+      const message = unescapeXml(/<(?:failure|error)\b[^>]*>([^<]*)/.exec(element)?.[1] ?? "");
+      return [{ name: name.replace("[It] ", ""), hasPassed, seconds: Number(attribute("time")), message }];
+    });
+}
+
+const entities: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+
+const unescapeXml = (text: string): string =>
+  text.replace(/&(#?)(\w+);/g, (whole, hash: string, name: string) =>
+    hash ? String.fromCodePoint(Number(`0${name}`)) : (entities[name] ?? whole),
+  );
+
+const messageLengthMax = 300;
+
+/** Each failure with the beginning of its message, then a table with a row for each area. */
+export function summarize(specs: readonly SpecResult[]): string {
+  const failures = specs
+    .filter(({ hasPassed }) => !hasPassed)
+    .map(({ name, message }) => `FAILED ${name}\n  ${message.replace(/\s+/g, " ").slice(0, messageLengthMax)}\n`);
+  const areas = Map.groupBy(specs, ({ name }) => /\[(sig-[\w-]+)\]/.exec(name)?.[1] ?? "suite");
+  const rows = [...areas].toSorted(([a], [b]) => a.localeCompare(b)).map(([area, own]) => row(area, own));
+  return [...failures, line("AREA", "PASSED", "FAILED"), ...rows, row("all", specs)].join("\n");
+}
+
+function row(area: string, specs: readonly SpecResult[]): string {
+  const passed = specs.filter(({ hasPassed }) => hasPassed).length;
+  return line(area, String(passed), String(specs.length - passed));
+}
+
+const line = (area: string, passed: string, failed: string): string =>
+  area.padEnd(24) + passed.padStart(6) + failed.padStart(8);
