@@ -70,6 +70,7 @@ const layers: Record<string, readonly string[]> = {
     "lab/chaos",
     "lab/bench",
     "control/scheduler",
+    "node/runtime",
     "api/client",
     "api",
     "store/backup",

@@ -20,6 +20,7 @@ import {
   type KubeletPolicies,
   kubeletPolicies,
 } from "./kubelet-policies.ts";
+import { readRegistries } from "./registries-file.ts";
 import { s3FromEnvironment } from "./s3-settings.ts";
 
 export type RuntimeName = FlagValues["runtime"];
@@ -68,6 +69,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
     readConfigurationFile("--audit-policy-file", values.auditPolicyFile, auditPolicyKind);
   // Mistakes are reported before anything is started.
   readAccessConfig(values);
+  readRegistries(values);
   if (values.admissionConfigFile !== undefined) readAdmissionConfig(values.admissionConfigFile);
   return {
     ...values,

@@ -95,6 +95,17 @@ const node = {
     default: "embedded",
     ...read.choice("embedded", "docker", "simulated"),
   },
+  registriesFile: {
+    flag: "--private-registry <file>",
+    description: "mirrors, authorities and credentials of registries (default: /etc/kubun/registries.yaml)",
+    read: (text) => resolve(text),
+  },
+  usesOnlyMirrors: {
+    flag: "--disable-default-registry-endpoint <bool>",
+    description: "true: a registry that has mirrors is never asked itself",
+    default: "false",
+    read: read.boolean,
+  },
   kubeconfigPath: {
     flag: "--write-kubeconfig <file>",
     description: "where to write the kubeconfig, besides <data-dir>/admin.kubeconfig",

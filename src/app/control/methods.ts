@@ -3,6 +3,7 @@
  * in the Kubernetes API, such as loading an image from a file. The types of the client follow from this list.
  */
 import type { Encryption, EncryptionStatus } from "../../apiserver/encryption/index.ts";
+import type { ImportOptions } from "../../node/runtime/edge/index.ts";
 import type { RemoteImages } from "../processes/kubelet-part.ts";
 import { readKeys } from "../parts/encryption.ts";
 import type { Member } from "../../store/member/index.ts";
@@ -66,8 +67,8 @@ export const controlMethods = {
   listImages: async (node: ControlledNode) => imagesOf(node).list(),
   /** Resolves with the names of the images, like the three methods that follow. */
   loadImages: async (node: ControlledNode, { path }: { readonly path: string }) => imagesOf(node).load(path),
-  importImage: async (node: ControlledNode, { path, name }: { readonly path: string; readonly name: string }) =>
-    imagesOf(node).import(path, { reference: name }),
+  importImage: async (node: ControlledNode, { path, ...options }: { readonly path: string } & ImportOptions) =>
+    imagesOf(node).import(path, options),
   pullImage: async (node: ControlledNode, { reference }: { readonly reference: string }) =>
     imagesOf(node).pull(reference, {}),
   buildSelfImage: async (node: ControlledNode) => imagesOf(node).buildSelf(),

@@ -6,6 +6,7 @@ import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
 import type { DataPaths } from "../config/paths.ts";
+import { readRegistries } from "../config/registries-file.ts";
 
 export interface NodeRuntime {
   readonly runtime: Runtime;
@@ -37,7 +38,12 @@ export async function createNodeRuntime(options: NodeRuntimeOptions): Promise<No
     return started({ runtime: createDockerRuntime(common), network });
   }
   const { createEmbeddedRuntime } = await import("../../node/runtime/edge/index.ts");
-  const runtime = createEmbeddedRuntime({ ...common, agentCommand: agentCommand(), ...config.containerLogs });
+  const runtime = createEmbeddedRuntime({
+    ...common,
+    agentCommand: agentCommand(),
+    ...config.containerLogs,
+    registries: () => readRegistries(config),
+  });
   return started({ runtime, network, images: runtime.images });
 }
 

@@ -1,7 +1,9 @@
 /** `agent image …`: images of this node, through the control socket of its agent. */
-import { statSync } from "node:fs";
-import { resolve } from "node:path";
+import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { askControl, defaultDataDirectory } from "../../app/index.ts";
+import { applyChanges } from "../../node/runtime/images/index.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
@@ -13,6 +15,8 @@ export interface ImageOptions {
   readonly dataDir?: string;
   readonly output?: "table" | "json" | "yaml";
   readonly name?: string;
+  readonly change?: readonly string[];
+  readonly message?: string;
 }
 
 const selfReference = "kubun.local/agent:latest";
@@ -40,21 +44,20 @@ export async function listImages(io: Io, options: ImageOptions): Promise<void> {
 }
 
 export async function loadImage(io: Io, archive: string, options: ImageOptions): Promise<void> {
-  const path = existing(archive);
   const loaded = await withProgress(io, `loading ${archive}`, () =>
-    askControl(agentOf(options), "loadImages", { path }),
+    withFile(archive, (path) => askControl(agentOf(options), "loadImages", { path })),
   );
   io.out(loaded.map((name) => `loaded ${name}\n`).join(""));
 }
 
-export async function importImage(io: Io, tar: string, options: ImageOptions): Promise<void> {
-  const name = options.name;
-  if (!name) throw new UsageError("name the image: --name example.com/base:1");
-  const path = existing(tar);
+export async function importImage(io: Io, [tar = "", given]: readonly string[], options: ImageOptions): Promise<void> {
+  const { name: reference = given, change = [], message } = options;
+  if (!reference) throw new UsageError("name the image: --name example.com/base:1");
+  const settings = { reference, config: applyChanges(change), ...(message === undefined ? {} : { message }) };
   const id = await withProgress(io, `importing ${tar}`, () =>
-    askControl(agentOf(options), "importImage", { path, name }),
+    withFile(tar, (path) => askControl(agentOf(options), "importImage", { path, ...settings })),
   );
-  io.out(`imported ${name} (${shortId(id)})\n`);
+  io.out(`imported ${reference} (${shortId(id)})\n`);
 }
 
 export async function pullImage(io: Io, reference: string, options: ImageOptions): Promise<void> {
@@ -76,6 +79,26 @@ export async function buildSelf(io: Io, options: ImageOptions): Promise<void> {
 
 function agentOf(options: ImageOptions): { readonly dataDirectory: string } {
   return { dataDirectory: resolve(options.dataDir ?? defaultDataDirectory()) };
+}
+
+/** The agent reads files only. So standard input (`-`) and the content of a URL go into a temporary one. */
+async function withFile<T>(source: string, use: (path: string) => Promise<T>): Promise<T> {
+  if (source !== "-" && !/^https?:\/\//.test(source)) return use(existing(source));
+  // /tmp is often in memory, and images are large.
+  const directory = mkdtempSync(join(process.env["TMPDIR"] ?? "/var/tmp", "kubun-image-"));
+  try {
+    const path = join(directory, "image.tar");
+    await pipeline(source === "-" ? process.stdin : await bodyAt(source), createWriteStream(path));
+    return await use(path);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+async function bodyAt(url: string): Promise<AsyncIterable<Uint8Array>> {
+  const { ok, status, body } = await fetch(url);
+  if (!ok || body === null) throw new Error(`${url} answers with status ${status}`);
+  return body;
 }
 
 /** Returns an absolute path, because the agent has another working directory. */

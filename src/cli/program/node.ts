@@ -132,12 +132,20 @@ function defineImage(program: AgentCommand, io: Io): void {
     .examples("agent image pull docker.io/library/nginx:1.29")
     .runs(async ([reference = ""], options) => (await load()).pullImage(io, reference, options));
   define("load <archive>", "load an archive of docker save, or an OCI layout")
-    .examples("docker save web:1 -o web.tar && agent image load web.tar")
+    .examples("agent image load web.tar", "docker save web:1 | agent image load -")
     .runs(async ([archive = ""], options) => (await load()).loadImage(io, archive, options));
-  define("import <tar>", "create an image from a root file system")
+  define("import <tar> [reference]", "create an image from a root file system: a file, a URL, or - for stdin")
     .option("--name <reference>", "name of the image")
-    .examples("agent image import rootfs.tar --name example.com/base:1")
-    .runs(async ([tar = ""], options) => (await load()).importImage(io, tar, options));
+    .repeatable(
+      "-c, --change <instruction>",
+      "CMD, ENTRYPOINT, ENV, EXPOSE, LABEL, STOPSIGNAL, USER, VOLUME or WORKDIR",
+    )
+    .option("-m, --message <text>", "comment in the history of the image")
+    .examples(
+      "agent image import rootfs.tar --name example.com/base:1",
+      `tar -C root -c . | agent image import - web:1 --change 'ENTRYPOINT ["/web"]' --change 'USER 1000'`,
+    )
+    .runs(async (words, options) => (await load()).importImage(io, words, options));
   define("build-self", "create an image from this binary")
     .examples("agent image build-self && agent apply -f examples/web.yaml")
     .runs(async (_words, options) => (await load()).buildSelf(io, options));

@@ -81,7 +81,7 @@ export async function createEmbeddedHarness(options: EmbeddedHarnessOptions = {}
   const others: EmbeddedRuntime[] = [];
   mkdirSync(join(directory, "logs"));
   await runtime.start();
-  await runtime.images.import(root, { reference: testImage, process: { cmd: ["sh"] } });
+  await runtime.images.import(root, { reference: testImage, config: { Cmd: ["sh"] } });
   return {
     runtime,
     directory,

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { closeSync, openSync, readSync } from "node:fs";
 import { RuntimeError } from "../types.ts";
 import { readElfDependencies } from "./elf.ts";
-import { formatReference, isLoopback, parseReference, registryUrl } from "./reference.ts";
+import { formatReference, isLoopback, parseReference } from "./reference.ts";
 import { parseChallenge } from "./edge/registry.ts";
 
 const digest = `sha256:${"a".repeat(64)}`;
@@ -53,10 +53,7 @@ describe("references", () => {
     expect(() => parseReference("Nginx")).toThrow("repository name (library/Nginx) must be lowercase");
   });
 
-  test("plain HTTP only with this host", () => {
-    expect(registryUrl("docker.io")).toBe("https://registry-1.docker.io");
-    expect(registryUrl("127.0.0.1:5000")).toBe("http://127.0.0.1:5000");
-    expect(registryUrl("ghcr.io")).toBe("https://ghcr.io");
+  test("loopback addresses", () => {
     expect(["localhost", "localhost:80", "127.1.2.3", "[::1]:5"].every(isLoopback)).toBe(true);
     expect(["localhost.example.com", "127.0.0.1.example.com", "10.0.0.1:5000"].some(isLoopback)).toBe(false);
   });

@@ -72,12 +72,6 @@ export function formatReference(reference: Reference): string {
   return referenceName(reference) + suffix;
 }
 
-/** Base URL. Plain HTTP is used with loopback addresses only. */
-export function registryUrl(registry: string): string {
-  if (registry === "docker.io") return "https://registry-1.docker.io";
-  return `${isLoopback(registry) ? "http" : "https"}://${registry}`;
-}
-
 export function isLoopback(host: string): boolean {
   const name = host.startsWith("[") ? host.slice(1, host.indexOf("]")) : host.replace(/:\d+$/, "");
   return name === "localhost" || name === "::1" || /^127\.\d+\.\d+\.\d+$/.test(name);

@@ -1,26 +1,24 @@
 import { describe, expect, test } from "bun:test";
-import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { findProgram } from "../../../../../test/conformance/runtime/packages.ts";
-import { testAgentCommand } from "../../../../../test/conformance/runtime/embedded-harness.ts";
-import { createSystemWorld } from "../../../../lib/base/edge.ts";
+import {
+  buildImage,
+  type Bytes,
+  createService,
+  directory,
+  failure,
+  fakeRegistry,
+  manifestOf,
+  scratch,
+  serveImage,
+  sha256,
+  tarOf,
+} from "../../../../../test/support/registry.ts";
 import { getExtendedAttribute } from "../../../../lib/linux/edge/index.ts";
-import { RuntimeError } from "../../types.ts";
-import { EmbeddedImageService } from "./service.ts";
-import { testFolder } from "../../../../../test/support/test-folder.ts";
 
 const isRoot = process.getuid?.() === 0;
 if (!isRoot) console.log("skipped: unpacking image layers needs root");
-
-const sha256 = (bytes: Uint8Array | string) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
-
-type Bytes = Uint8Array<ArrayBuffer>;
-
-interface BuiltImage {
-  readonly config: string;
-  readonly layers: readonly { readonly compressed: Bytes; readonly tar: Bytes }[];
-}
 
 const registryProgram = findProgram({
   name: "docker-registry",
@@ -28,127 +26,10 @@ const registryProgram = findProgram({
   path: "usr/bin/docker-registry",
 });
 
-const directory = testFolder("/var/tmp");
-let count = 0;
-
-function scratch(): string {
-  const path = join(directory, String(++count));
-  mkdirSync(path);
-  return path;
-}
-
-/** What a shell script makes in an empty directory, as tar. */
-function tarOf(script: string, format = "pax"): Bytes {
-  const root = scratch();
-  const flags = `--numeric-owner ${format === "pax" ? "--xattrs --xattrs-include='*'" : ""}`;
-  const made = Bun.spawnSync(["sh", "-ec", `cd ${root}; ${script}; tar ${flags} --format=${format} -cf ${root}.tar .`]);
-  if (!made.success) throw new Error(made.stderr.toString());
-  return new Uint8Array(readFileSync(`${root}.tar`));
-}
-
-function buildImage(tars: readonly Bytes[], compress: (tar: Bytes) => Bytes = (tar) => Bun.gzipSync(tar)): BuiltImage {
-  const layers = tars.map((tar) => ({ tar, compressed: compress(tar) }));
-  const config = JSON.stringify({
-    architecture: process.arch === "x64" ? "amd64" : "arm64",
-    os: "linux",
-    config: {
-      Entrypoint: ["/bin/app"],
-      Cmd: ["serve"],
-      Env: ["A=b"],
-      WorkingDir: "/srv",
-      User: "app",
-      StopSignal: "SIGINT",
-    },
-    rootfs: { type: "layers", diff_ids: tars.map(sha256) },
-  });
-  return { config, layers };
-}
-
-function manifestOf(image: BuiltImage, layerType: string): string {
-  return JSON.stringify({
-    schemaVersion: 2,
-    mediaType: "application/vnd.oci.image.manifest.v1+json",
-    config: {
-      mediaType: "application/vnd.oci.image.config.v1+json",
-      digest: sha256(image.config),
-      size: image.config.length,
-    },
-    layers: image.layers.map(({ compressed }) => ({
-      mediaType: layerType,
-      digest: sha256(compressed),
-      size: compressed.byteLength,
-    })),
-  });
-}
-
-function createService(
-  path = scratch(),
-  layersInUse: () => ReadonlySet<number> = () => new Set(),
-): EmbeddedImageService {
-  const service = new EmbeddedImageService({
-    world: createSystemWorld({ level: "error" }),
-    directory: path,
-    agentCommand: testAgentCommand,
-    layersInUse,
-  });
-  service.start();
-  return service;
-}
-
-/** A registry of our own making, for what a real one does not do on request: tokens, lies, redirects, slowness. */
-function fakeRegistry(content: ReadonlyMap<string, { readonly body: string | Uint8Array; readonly type?: string }>) {
-  const state = {
-    requests: [] as string[],
-    token: "",
-    redirects: new Map<string, string>(),
-    hold: new Map<string, Promise<void>>(),
-  };
-  const server: Bun.Server<undefined> = Bun.serve({
-    port: 0,
-    hostname: "127.0.0.1",
-    async fetch(request): Promise<Response> {
-      const url = new URL(request.url);
-      state.requests.push(`${request.headers.get("authorization") ?? "-"} ${url.pathname}`);
-      if (url.pathname === "/token") return Response.json({ token: state.token, scope: url.searchParams.get("scope") });
-      if (state.token !== "" && request.headers.get("authorization") !== `Bearer ${state.token}`) {
-        const challenge = `Bearer realm="http://127.0.0.1:${server.port}/token",service="fake",scope="repository:x:pull"`;
-        return new Response("", { status: 401, headers: { "www-authenticate": challenge } });
-      }
-      const target = state.redirects.get(url.pathname);
-      if (target) return new Response("", { status: 307, headers: { location: target } });
-      await state.hold.get(url.pathname);
-      const found = content.get(url.pathname);
-      if (!found) return new Response("{}", { status: 404 });
-      return new Response(found.body, { headers: { "content-type": found.type ?? "application/octet-stream" } });
-    },
-  });
-  return { host: `127.0.0.1:${server.port}`, state, [Symbol.dispose]: () => void server.stop(true) };
-}
-
-function serveImage(image: BuiltImage, name = "x", layerType = "application/vnd.oci.image.layer.v1.tar+gzip") {
-  const manifest = manifestOf(image, layerType);
-  const content = new Map<string, { body: string | Uint8Array; type?: string }>([
-    [`/v2/${name}/manifests/1`, { body: manifest }],
-    [`/v2/${name}/manifests/${sha256(manifest)}`, { body: manifest }],
-    [`/v2/${name}/blobs/${sha256(image.config)}`, { body: image.config }],
-    ...image.layers.map(({ compressed }) => [`/v2/${name}/blobs/${sha256(compressed)}`, { body: compressed }] as const),
-  ]);
-  return { manifest, content };
-}
-
 /** Where an archive's closing blocks of zeros start. */
 function endOfEntries(tar: Bytes): number {
   const last = tar.findLastIndex((byte) => byte !== 0);
   return Math.ceil((last + 1) / 512) * 512;
-}
-
-async function failure(promise: Promise<unknown>): Promise<RuntimeError> {
-  const error = await promise.then(
-    () => undefined,
-    (reason: unknown) => reason,
-  );
-  expect(error).toBeInstanceOf(RuntimeError);
-  return error as RuntimeError;
 }
 
 describe.skipIf(!isRoot)("images", () => {
@@ -264,7 +145,7 @@ describe.skipIf(!isRoot)("images", () => {
     const layer = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
     const lies: [string, string | Uint8Array][] = [
       [`/v2/x/blobs/${sha256(image.config)}`, `${image.config} `],
-      [layer, Bun.gzipSync(tarOf("echo bad > file"))],
+      [layer, Bun.gzipSync(tarOf("touch file", "ustar"))],
     ];
     for (const [path, body] of lies) {
       using registry = fakeRegistry(new Map([...content, [path, { body }]]));
@@ -345,7 +226,7 @@ describe.skipIf(!isRoot)("images", () => {
     using registry = fakeRegistry(new Map([...first.content, ...second.content]));
     const path = scratch();
     let inUse: ReadonlySet<number> = new Set();
-    const service = createService(path, () => inUse);
+    const service = createService(path, { layersInUse: () => inUse });
     await service.pull(`${registry.host}/one:1`, {});
     await service.pull(`${registry.host}/two:1`, {});
     const layers = () =>

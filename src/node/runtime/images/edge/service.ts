@@ -4,6 +4,7 @@ import type { ImageProcessConfig } from "../../embedded/process-spec.ts";
 import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../../types.ts";
 import { ImageArchive } from "./archive.ts";
 import { buildSelfLayer } from "./build-self.ts";
+import type { RunConfig } from "../changes.ts";
 import {
   choosePlatform,
   type Descriptor,
@@ -13,9 +14,11 @@ import {
   type Platform,
 } from "../manifest.ts";
 import { formatReference, parseReference, type Reference, referenceName } from "../reference.ts";
+import { endpointsOf, noRegistries, type Registries, settingsOf } from "../registries.ts";
+import { defaultPace, type Pace } from "./download.ts";
 import { RegistryClient } from "./registry.ts";
 import { type ImageRecord, ImageStore, statusOf } from "./store.ts";
-import { Unpacker } from "./unpacker.ts";
+import { type TarSource, Unpacker } from "./unpacker.ts";
 
 export interface EmbeddedImagesOptions {
   readonly world: World;
@@ -23,21 +26,29 @@ export interface EmbeddedImagesOptions {
   readonly agentCommand: readonly string[];
   /** Layers of existing containers. */
   readonly layersInUse: () => ReadonlySet<number>;
+  /** Called for each pull. Default: no mirrors and no settings. */
+  readonly registries?: (() => Registries) | undefined;
+  /** How slow a registry may be. */
+  readonly pace?: Pace;
 }
 
 /** Images that do not come from a registry. The CLI's `image` commands use this. */
 export interface EmbeddedImages extends ImageService {
   /** Archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that it held. */
   load(path: string): Promise<readonly string[]>;
-  /** A plain root file system as tar; `process` says how to run it. Resolves with the image id. */
-  import(
-    path: string,
-    options: { readonly reference: string; readonly process?: Partial<ImageProcessConfig> },
-  ): Promise<string>;
+  /** A plain root file system as tar; `config` says how to run it. Resolves with the image id. */
+  import(path: string, options: ImportOptions): Promise<string>;
   /**
    * Builds `kubun.local/agent:latest` from the running (or given) binary and its libraries. Resolves with the image id.
    */
   buildSelf(options?: { readonly binary?: string; readonly reference?: string }): Promise<string>;
+}
+
+export interface ImportOptions {
+  readonly reference: string;
+  readonly config?: RunConfig;
+  /** For the history of the image. */
+  readonly message?: string;
 }
 
 export interface FoundImage {
@@ -51,20 +62,16 @@ export interface FoundImage {
 const localRegistry = "kubun.local";
 const selfReference = `${localRegistry}/agent:latest`;
 
-const emptyProcess: ImageProcessConfig = {
-  entrypoint: [],
-  cmd: [],
-  env: [],
-  workingDirectory: "",
-  user: "",
-  stopSignal: "",
-};
-
-interface LayerSource {
-  readonly diffId: string;
-  readonly open: () => Promise<ReadableStream<Uint8Array> | Blob>;
-  /** Checked when given. */
+interface LayerSource extends TarSource {
+  /** Both are checked when given. */
+  readonly diffId?: string;
   readonly digest?: string;
+}
+
+interface StoredLayer {
+  readonly diffId: string;
+  readonly number: number;
+  readonly bytes: number;
 }
 
 interface SharedPull {
@@ -76,14 +83,14 @@ interface SharedPull {
 export class EmbeddedImageService implements EmbeddedImages {
   readonly #store: ImageStore;
   readonly #unpacker: Unpacker;
-  readonly #agentCommand: readonly string[];
+  readonly #options: EmbeddedImagesOptions;
   readonly #pulls = new Map<string, SharedPull>();
-  readonly #layers = new Map<string, Promise<number>>();
+  readonly #layers = new Map<string, Promise<StoredLayer>>();
 
   constructor(options: EmbeddedImagesOptions) {
     this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
     this.#unpacker = new Unpacker(options.agentCommand);
-    this.#agentCommand = options.agentCommand;
+    this.#options = options;
   }
 
   start(): void {
@@ -168,7 +175,26 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   async #pull(reference: Reference, auth: RegistryAuth | undefined, signal: AbortSignal): Promise<string> {
-    const client = new RegistryClient({ reference, auth, signal });
+    const { world, pace = defaultPace } = this.#options;
+    const registries = this.#options.registries?.() ?? noRegistries;
+    const tlsOf = (host: string) => settingsOf(registries, host)?.tls;
+    const name = formatReference(reference);
+    const failures: string[] = [];
+    for (const endpoint of endpointsOf(reference, registries, auth)) {
+      try {
+        const client = new RegistryClient({ clock: world.clock, endpoint, tlsOf, pace, signal });
+        return await this.#pullFrom(client, reference, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!(error instanceof RuntimeError)) throw error;
+        const source = endpoint.mirrorOf === undefined ? "" : `mirror ${new URL(endpoint.url).host}: `;
+        failures.push(`${source}${error.type === "ImageNotFound" ? `${name}: ` : ""}${error.message}`);
+      }
+    }
+    throw new RuntimeError("ImagePullFailed", `failed to pull image "${name}": ${failures.join("; ")}`);
+  }
+
+  async #pullFrom(client: RegistryClient, reference: Reference, signal: AbortSignal): Promise<string> {
     const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
     const digest = sha256(top);
     if (reference.digest !== undefined && digest !== reference.digest) throw mismatch(reference.digest, digest);
@@ -187,7 +213,8 @@ export class EmbeddedImageService implements EmbeddedImages {
       config: decode(config),
       repoTags: reference.digest === undefined ? [formatReference(reference)] : [],
       repoDigests: [`${referenceName(reference)}@${digest}`],
-      open: async (layer) => (await client.blob(layer.digest)).body ?? new Blob([]),
+      open: (layer) => client.blob(layer),
+      origin: reference.registry,
       signal,
     });
   }
@@ -207,6 +234,7 @@ export class EmbeddedImageService implements EmbeddedImages {
         repoTags,
         repoDigests: [],
         open: async (layer) => archive.blob(layer.digest),
+        origin: localRegistry,
         signal: undefined,
       });
       names.push(...(repoTags.length > 0 ? repoTags : [id]));
@@ -214,20 +242,15 @@ export class EmbeddedImageService implements EmbeddedImages {
     return names;
   }
 
-  async import(
-    path: string,
-    options: { readonly reference: string; readonly process?: Partial<ImageProcessConfig> },
-  ): Promise<string> {
-    const tag = formatReference(parseReference(options.reference));
-    const directory = this.#store.temporary();
-    const { diffId, bytes } = await this.#unpacker.unpack(async () => Bun.file(path), directory, undefined);
-    const number = this.#store.addLayer(directory, { diffId, bytes });
-    return this.#putSynthesized(tag, { ...emptyProcess, ...options.process }, { diffId, number, bytes });
+  async import(path: string, options: ImportOptions): Promise<string> {
+    const reference = formatReference(parseReference(options.reference));
+    const layer = await this.#extract({ origin: localRegistry, open: async () => Bun.file(path).stream() }, undefined);
+    return this.#putSynthesized({ ...options, reference }, layer);
   }
 
   async buildSelf(options: { readonly binary?: string; readonly reference?: string } = {}): Promise<string> {
     const tag = formatReference(parseReference(options.reference ?? selfReference));
-    const binary = options.binary ?? this.#agentCommand[0] ?? process.execPath;
+    const binary = options.binary ?? this.#options.agentCommand[0] ?? process.execPath;
     const built = await buildSelfLayer(
       binary,
       () => this.#store.temporary(),
@@ -235,21 +258,23 @@ export class EmbeddedImageService implements EmbeddedImages {
     );
     const number = built.directory === undefined ? undefined : this.#store.addLayer(built.directory, built);
     const layer = { ...built, number: number ?? this.#store.findLayer(built.diffId)!.number };
-    const process_ = { ...emptyProcess, entrypoint: ["agent"], workingDirectory: "/" };
-    return this.#putSynthesized(tag, process_, layer);
+    return this.#putSynthesized({ reference: tag, config: { Entrypoint: ["agent"], WorkingDir: "/" } }, layer);
   }
 
   /** Creates a configuration for an image without one. The image's id is the digest of the configuration. */
-  #putSynthesized(
-    tag: string,
-    process: ImageProcessConfig,
-    layer: { readonly diffId: string; readonly number: number; readonly bytes: number },
-  ): string {
-    const config = { os: hostPlatform().os, rootfs: { type: "layers", diff_ids: [layer.diffId] }, config: process };
-    const id = sha256(new TextEncoder().encode(JSON.stringify(config)));
+  #putSynthesized({ reference, config = {}, message }: ImportOptions, layer: StoredLayer): string {
+    const history = [message === undefined ? {} : { comment: message }];
+    const text = JSON.stringify({
+      ...hostPlatform(),
+      config,
+      rootfs: { type: "layers", diff_ids: [layer.diffId] },
+      history,
+    });
+    const id = sha256(new TextEncoder().encode(text));
+    const { process } = parseImageConfig(text);
     this.#store.putImage({
       id,
-      repoTags: [tag],
+      repoTags: [reference],
       repoDigests: [],
       layers: [layer.number],
       sizeBytes: layer.bytes,
@@ -264,10 +289,11 @@ export class EmbeddedImageService implements EmbeddedImages {
     readonly config: string;
     readonly repoTags: readonly string[];
     readonly repoDigests: readonly string[];
-    readonly open: (layer: Descriptor) => Promise<ReadableStream<Uint8Array> | Blob>;
+    readonly open: (layer: Descriptor) => Promise<ReadableStream<Uint8Array>>;
+    readonly origin: string;
     readonly signal: AbortSignal | undefined;
   }): Promise<string> {
-    const { manifest, signal } = image;
+    const { manifest, origin, signal } = image;
     const { diffIds, process } = parseImageConfig(image.config);
     if (diffIds.length !== manifest.layers.length) {
       throw new RuntimeError("ImagePullFailed", "malformed image: layers and diff ids do not match");
@@ -277,7 +303,10 @@ export class EmbeddedImageService implements EmbeddedImages {
       const settled = await Promise.allSettled(
         manifest.layers.map(async (layer, index) => {
           const { digest } = layer;
-          const number = await this.#layer({ diffId: diffIds[index]!, digest, open: () => image.open(layer) }, signal);
+          const number = await this.#layer(
+            { diffId: diffIds[index]!, digest, origin, open: () => image.open(layer) },
+            signal,
+          );
           pins.push(this.#store.pin([number]));
           return number;
         }),
@@ -296,7 +325,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   /** One extraction per layer, however many images want it at once. */
-  async #layer(source: LayerSource, signal: AbortSignal | undefined): Promise<number> {
+  async #layer(source: LayerSource & { readonly diffId: string }, signal: AbortSignal | undefined): Promise<number> {
     for (;;) {
       const existing = this.#store.findLayer(source.diffId);
       if (existing) return existing.number;
@@ -308,18 +337,23 @@ export class EmbeddedImageService implements EmbeddedImages {
     }
     const made = this.#extract(source, signal).finally(() => this.#layers.delete(source.diffId));
     this.#layers.set(source.diffId, made);
-    return made;
+    return (await made).number;
   }
 
-  async #extract(source: LayerSource, signal: AbortSignal | undefined): Promise<number> {
+  async #extract(source: LayerSource, signal: AbortSignal | undefined): Promise<StoredLayer> {
     const directory = this.#store.temporary();
-    const { digest, diffId, bytes } = await this.#unpacker.unpack(source.open, directory, signal);
-    // `docker save` stores layers uncompressed under the digest of their compressed form.
-    if (source.digest !== undefined && digest !== source.digest && diffId !== source.digest) {
-      throw mismatch(source.digest, digest);
+    try {
+      const { digest, diffId, bytes } = await this.#unpacker.unpack(source, directory, signal);
+      // `docker save` stores layers uncompressed under the digest of their compressed form.
+      if (source.digest !== undefined && digest !== source.digest && diffId !== source.digest) {
+        throw mismatch(source.digest, digest);
+      }
+      if (source.diffId !== undefined && diffId !== source.diffId) throw mismatch(source.diffId, diffId);
+      return { diffId, bytes, number: this.#store.addLayer(directory, { diffId, bytes }) };
+    } catch (error) {
+      this.#store.discard(directory);
+      throw error;
     }
-    if (diffId !== source.diffId) throw mismatch(source.diffId, diffId);
-    return this.#store.addLayer(directory, { diffId, bytes });
   }
 }
 

@@ -69,7 +69,7 @@ export class ImageStore {
   load(): void {
     for (const name of ["records", "layers", "tmp"])
       mkdirSync(join(this.#directory, name), { recursive: true, mode: 0o700 });
-    for (const name of readdirSync(join(this.#directory, "tmp"))) this.#discard(join(this.#directory, "tmp", name));
+    for (const name of readdirSync(join(this.#directory, "tmp"))) this.discard(join(this.#directory, "tmp", name));
     this.#images.clear();
     this.#layers.clear();
     for (const name of readdirSync(join(this.#directory, "layers"))) {
@@ -78,7 +78,7 @@ export class ImageStore {
       this.#nextLayer = Math.max(this.#nextLayer, number + 1);
       const record = readJson<LayerRecord>(this.#layerRecordPath(number));
       if (record) this.#layers.set(record.diffId, { number, bytes: record.bytes });
-      else this.#discard(this.layerPath(number));
+      else this.discard(this.layerPath(number));
     }
     const known = new Set([...this.#layers.values()].map((layer) => layer.number));
     for (const name of readdirSync(join(this.#directory, "records"))) {
@@ -128,7 +128,7 @@ export class ImageStore {
   addLayer(directory: string, layer: LayerRecord): number {
     const existing = this.#layers.get(layer.diffId);
     if (existing) {
-      this.#discard(directory);
+      this.discard(directory);
       return existing.number;
     }
     const number = this.#nextLayer++;
@@ -189,7 +189,7 @@ export class ImageStore {
       if (needed.has(number)) continue;
       this.#layers.delete(diffId);
       rmSync(this.#layerRecordPath(number), { force: true });
-      this.#discard(this.layerPath(number));
+      this.discard(this.layerPath(number));
     }
   }
 
@@ -213,7 +213,7 @@ export class ImageStore {
   }
 
   /** Renames the directory at once and deletes it later. */
-  #discard(path: string): void {
+  discard(path: string): void {
     const aside = join(this.#directory, "tmp", `gone-${this.#world.random.uuid()}`);
     try {
       renameSync(path, aside);

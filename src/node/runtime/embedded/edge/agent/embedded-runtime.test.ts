@@ -109,7 +109,7 @@ describe("isolation", () => {
       ln -s ../run/systemd/resolve/stub-resolv.conf ${root}/etc/resolv.conf && tar -cf ${root}.tar -C ${root} .`;
       expect(Bun.spawnSync(["sh", "-c", script]).exitCode).toBe(0);
       const image = "kubun.test/linked:latest";
-      await runtime.images.import(`${root}.tar`, { reference: image, process: { cmd: ["sh"] } });
+      await runtime.images.import(`${root}.tar`, { reference: image, config: { Cmd: ["sh"] } });
       const source = join(directory, "token");
       writeFileSync(source, "secret\n");
       const text = await output({

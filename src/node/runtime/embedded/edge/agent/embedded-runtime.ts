@@ -14,6 +14,7 @@ import type { PodNetwork } from "../../../../network/index.ts";
 import { readNodeStats } from "../../../edge/node-stats.ts";
 import { readCriLog } from "../../../logs/edge/read-cri-log.ts";
 import { type EmbeddedImages, EmbeddedImageService } from "../../../images/edge/service.ts";
+import type { Registries } from "../../../images/registries.ts";
 import {
   type ByteStream,
   type CgroupResources,
@@ -75,6 +76,8 @@ export interface EmbeddedRuntimeOptions {
   readonly logSizeMax?: number;
   /** How many files of a log there may be; default 5. */
   readonly logFilesMax?: number;
+  /** Mirrors and settings of registries. Called for each pull. */
+  readonly registries?: () => Registries;
 }
 
 export interface EmbeddedRuntime extends Runtime {
@@ -130,6 +133,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       directory: imagesPath(this.#paths),
       agentCommand: this.#agentCommand,
       layersInUse: () => this.#layersInUse(),
+      registries: options.registries,
     });
   }
 

@@ -1,0 +1,45 @@
+import { expect, test } from "bun:test";
+import { applyChanges } from "./changes.ts";
+
+test("instructions have the meaning that they have in a Dockerfile", () => {
+  const changes = [
+    'ENTRYPOINT ["/web", "--port", "80"]',
+    "cmd echo $HOME",
+    `ENV A=1 B="two words" C='$A' D=\\$A\nENV OLD all the rest`,
+    "ENV A=${A}0 PATH=/opt/bin:$PATH",
+    "WORKDIR /srv",
+    "WORKDIR web$A",
+    "USER 1000:1000",
+    "EXPOSE 80 53/UDP",
+    'LABEL "a b"=c',
+    'VOLUME ["/data"]',
+    "STOPSIGNAL SIGINT",
+  ];
+  expect(applyChanges(changes)).toEqual({
+    Entrypoint: ["/web", "--port", "80"],
+    Cmd: ["/bin/sh", "-c", "echo $HOME"],
+    Env: [
+      ...["A=10", "B=two words", "C=$A", "D=$A", "OLD=all the rest"],
+      "PATH=/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    ],
+    WorkingDir: "/srv/web10",
+    User: "1000:1000",
+    ExposedPorts: { "80/tcp": {}, "53/udp": {} },
+    Labels: { "a b": "c" },
+    Volumes: { "/data": {} },
+    StopSignal: "SIGINT",
+  });
+});
+
+test.each([
+  ["RUN make", "use one of CMD, ENTRYPOINT"],
+  ["constructor x", "use one of"],
+  ["USER", "USER needs a value"],
+  ["USER a b", "exactly one value"],
+  ["ENTRYPOINT ['/web']", "write a list as JSON"],
+  ["ENV A", "name=value is needed"],
+  ['ENV A="open', "a quote is not closed"],
+  ["EXPOSE 70000", "ports such as"],
+])("%s is refused", (change, message) => {
+  expect(() => applyChanges([change])).toThrow(`--change ${JSON.stringify(change)}: ${message}`);
+});

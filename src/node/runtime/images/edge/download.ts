@@ -1,0 +1,72 @@
+/** The body of a response as a stream that cannot hang, cannot exceed its size, and goes on after a broken connection. */
+import { type Clock, within } from "../../../../lib/base/index.ts";
+
+/** A source that sends fewer bytes in this time counts as stalled. Time that the reader takes is not counted. */
+export interface Pace {
+  readonly bytesMin: number;
+  readonly periodMs: number;
+}
+
+export const defaultPace: Pace = { bytesMin: 16 * 1024, periodMs: 30_000 };
+
+export interface DownloadOptions {
+  readonly clock: Clock;
+  readonly pace: Pace;
+  readonly bytesMax: number;
+  /** Asks for the rest from `offset`. Resolves with undefined if the source cannot do that. Absent: the same. */
+  readonly resume?: (offset: number) => Promise<ReadableStream<Uint8Array> | undefined>;
+  /** Makes the error with which the stream ends. */
+  readonly failed: (detail: string, cause?: unknown) => Error;
+}
+
+/** A connection is only opened again if the last one has brought something. */
+const resumesMax = 20;
+
+export function download(body: ReadableStream<Uint8Array>, options: DownloadOptions): ReadableStream<Uint8Array> {
+  const { clock, pace, bytesMax, failed } = options;
+  let reader = body.getReader();
+  let [offset, openedAt, resumes] = [0, 0, 0];
+  let period = { bytes: 0, waitedMs: 0 };
+  const cancel = () => void reader.cancel().catch(() => undefined);
+
+  async function read(): Promise<Uint8Array | undefined> {
+    const beganMs = clock.monotonicMs();
+    const result = await within(clock, pace.periodMs - period.waitedMs, { result: reader.read(), late: undefined });
+    if (result === undefined) throw new Error(`less than ${pace.bytesMin} bytes came in ${pace.periodMs / 1000} s`);
+    period.bytes += result.value?.byteLength ?? 0;
+    period.waitedMs += clock.monotonicMs() - beganMs;
+    if (period.bytes >= pace.bytesMin) period = { bytes: 0, waitedMs: 0 };
+    return result.value;
+  }
+
+  async function readOrResume(): Promise<Uint8Array | undefined> {
+    for (;;) {
+      try {
+        return await read();
+      } catch (error) {
+        cancel();
+        const isWorthIt = offset - openedAt >= pace.bytesMin && ++resumes <= resumesMax;
+        const rest = isWorthIt ? await options.resume?.(offset) : undefined;
+        if (rest === undefined) throw failed(`the download broke off after ${offset} bytes: ${reasonOf(error)}`, error);
+        [reader, openedAt, period] = [rest.getReader(), offset, { bytes: 0, waitedMs: 0 }];
+      }
+    }
+  }
+
+  return new ReadableStream({
+    async pull(controller) {
+      const chunk = await readOrResume();
+      if (chunk === undefined) return controller.close();
+      offset += chunk.byteLength;
+      if (offset <= bytesMax) return controller.enqueue(chunk);
+      cancel();
+      throw failed(`the answer is longer than ${bytesMax} bytes`);
+    },
+    cancel,
+  });
+}
+
+function reasonOf(error: unknown): string {
+  const { code, message } = error as NodeJS.ErrnoException;
+  return code === "ECONNRESET" ? "unexpected EOF" : message;
+}

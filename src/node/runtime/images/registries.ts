@@ -1,0 +1,103 @@
+/** Where images of a registry are pulled from: its mirrors, then the registry itself. Pure. */
+import { isLoopback, type Reference } from "./reference.ts";
+
+/** What k3s' `registries.yaml` says, with the content of the files that it names. */
+export interface Registries {
+  /** By the registry's name in references, such as `docker.io`. `*` stands for all others. */
+  readonly mirrors: Readonly<Record<string, Mirror>>;
+  /** By host, with its port if the URL has one. `*` stands for all others. */
+  readonly hosts: Readonly<Record<string, HostSettings>>;
+  /** A registry that has mirrors is never asked itself. */
+  readonly usesOnlyMirrors: boolean;
+}
+
+export interface Mirror {
+  /** URLs with the path of the API, such as `https://mirror.example.com/v2`. */
+  readonly endpoints: readonly string[];
+  /** The first pattern that matches changes the repository, for mirrors only. */
+  readonly rewrites: readonly { readonly pattern: string; readonly replacement: string }[];
+}
+
+export interface HostSettings {
+  readonly credentials?: Credentials;
+  readonly tls?: HostTls;
+}
+
+/** An identity token is OAuth's refresh token, which `docker login` gets from some registries. */
+export type Credentials = { readonly username: string; readonly password: string } | { readonly identityToken: string };
+
+/** PEM. */
+export interface HostTls {
+  /** Trusted besides the authorities of the machine. */
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly skipsVerification: boolean;
+}
+
+export const noRegistries: Registries = { mirrors: {}, hosts: {}, usesOnlyMirrors: false };
+
+export interface Endpoint {
+  /** Of the API, such as `https://registry-1.docker.io/v2`. */
+  readonly url: string;
+  readonly repository: string;
+  /** For a mirror: the registry that it stands for. Proxies of several registries expect it as `?ns=`. */
+  readonly mirrorOf?: string;
+  readonly credentials: Credentials | undefined;
+}
+
+/**
+ * The endpoints in the order in which they are tried. `pullSecret` is of a pod. It is for the registry that the pod
+ * names, so mirrors on other hosts never get it.
+ */
+export function endpointsOf(
+  reference: Reference,
+  registries: Registries,
+  pullSecret: Credentials | undefined,
+): readonly Endpoint[] {
+  const { registry, repository } = reference;
+  const own = apiUrlOf(registry);
+  const mirror = entryOf(registries.mirrors, registry);
+  const urls = mirror?.endpoints ?? [];
+  const isRegistry = (url: string) => new URL(url).host === new URL(own).host;
+  const isOwnLeftOut = urls.some(isRegistry) || (registries.usesOnlyMirrors && urls.length > 0);
+  return [...urls, ...(isOwnLeftOut ? [] : [own])].map((url) => {
+    const configured = settingsOf(registries, new URL(url).host)?.credentials;
+    if (isRegistry(url)) return { url, repository, credentials: pullSecret ?? configured };
+    return { url, repository: rewrite(repository, mirror!), mirrorOf: registry, credentials: configured };
+  });
+}
+
+const dockerHub = { name: "docker.io", host: "registry-1.docker.io" };
+
+export function settingsOf({ hosts }: Registries, host: string): HostSettings | undefined {
+  return entryOf(hosts, host === dockerHub.host && !Object.hasOwn(hosts, host) ? dockerHub.name : host);
+}
+
+/** Plain HTTP is used with loopback addresses only. */
+function apiUrlOf(registry: string): string {
+  if (registry === dockerHub.name) return `https://${dockerHub.host}/v2`;
+  return `${isLoopback(registry) ? "http" : "https"}://${registry}/v2`;
+}
+
+/** `mirror.example.com:5000` → `https://mirror.example.com:5000/v2`. Undefined for a text that is no such URL. */
+export function parseEndpoint(text: string): string | undefined {
+  const whole = text.includes("://") ? text : `${isLoopback(text.split("/")[0]!) ? "http" : "https"}://${text}`;
+  const url = URL.parse(whole);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.search + url.hash !== "") return undefined;
+  return url.origin + (url.pathname.replace(/\/+$/, "") || "/v2");
+}
+
+function rewrite(repository: string, { rewrites }: Mirror): string {
+  const rule = rewrites.find(({ pattern }) => new RegExp(pattern).test(repository));
+  if (rule === undefined) return repository;
+  // Go writes a group as `$1` or as `${1}`.
+  const groups = (match: RegExpExecArray) =>
+    rule.replacement.replace(/\$(?:\{(\d+)\}|(\d+))/g, (_, braced, bare) => match[Number(braced ?? bare)] ?? "");
+  const match = new RegExp(rule.pattern).exec(repository)!;
+  return repository.slice(0, match.index) + groups(match) + repository.slice(match.index + match[0].length);
+}
+
+function entryOf<T>(entries: Readonly<Record<string, T>>, name: string): T | undefined {
+  return Object.hasOwn(entries, name) ? entries[name] : entries["*"];
+}
