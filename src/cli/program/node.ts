@@ -134,7 +134,7 @@ function defineImage(program: AgentCommand, io: Io): void {
   define("load <archive>", "load an archive of docker save, or an OCI layout")
     .examples("agent image load web.tar", "docker save web:1 | agent image load -")
     .runs(async ([archive = ""], options) => (await load()).loadImage(io, archive, options));
-  define("import <tar> [reference]", "create an image from a root file system: a file, a URL, or - for stdin")
+  define("import <file|url|-> [reference]", "create an image from a root file system")
     .option("--name <reference>", "name of the image")
     .repeatable(
       "-c, --change <instruction>",
