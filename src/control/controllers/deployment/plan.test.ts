@@ -263,6 +263,17 @@ describe("rolling update", () => {
     });
   });
 
+  test("revisions keep all digits of 64 bits", () => {
+    const simulation = new Simulation(newDeployment());
+    simulation.settle();
+    simulation.replicaSets[0]!.metadata.annotations!["deployment.kubernetes.io/revision"] = "3546343826724305832";
+    simulation.setImage("v2");
+    simulation.settle();
+    expect(simulation.deployment.metadata.annotations).toEqual({
+      "deployment.kubernetes.io/revision": "3546343826724305833",
+    });
+  });
+
   test("keeps old ReplicaSets up to the history limit", () => {
     const simulation = new Simulation(newDeployment({ revisionHistoryLimit: 2 }));
     for (const image of ["v1", "v2", "v3", "v4", "v5"]) {

@@ -208,7 +208,7 @@ function cleanUp(deployment: Deployment, old: readonly ReplicaSet[]): readonly R
   if (limit === undefined || limit === null) return [];
   const kept = old.filter((each) => !each.metadata.deletionTimestamp);
   const surplus = Math.max(0, kept.length - limit);
-  const byRevision = [...kept].sort((a, b) => revisionOf(a) - revisionOf(b) || compareAge(a, b));
+  const byRevision = [...kept].sort((a, b) => Number(revisionOf(a) - revisionOf(b)) || compareAge(a, b));
   return byRevision.slice(0, surplus).filter((each) => {
     const isSettled = (each.metadata.generation ?? 0) <= (each.status?.observedGeneration ?? 0);
     return isSettled && replicasOf(each) === 0 && (each.status?.replicas ?? 0) === 0;

@@ -45,17 +45,18 @@ function withoutHash(template: PodTemplateSpec | undefined): PodTemplateSpec {
   return { ...template, metadata: { ...template?.metadata, labels } };
 }
 
-export function revisionOf(object: Deployment | ReplicaSet): number {
-  const text = object.metadata.annotations?.[revisionAnnotation];
-  return text !== undefined && /^\d+$/.test(text) ? Number(text) : 0;
-}
+export const revisionOf = ({ metadata }: Deployment | ReplicaSet): bigint =>
+  parseRevision(metadata.annotations?.[revisionAnnotation]);
+
+/** Revisions have 64 bits, and an adopted ReplicaSet may have any of them. Other texts count as 0. */
+const parseRevision = (text = ""): bigint => (/^\d{1,19}$/.test(text) ? BigInt(text) : 0n);
 
 /** Higher than all old ones, so that a roll-back to an old template makes that the newest revision. */
-export function nextRevision(old: readonly ReplicaSet[]): number {
-  return Math.max(0, ...old.map(revisionOf)) + 1;
+export function nextRevision(old: readonly ReplicaSet[]): bigint {
+  return old.map(revisionOf).reduce((highest, each) => (each > highest ? each : highest), 0n) + 1n;
 }
 
-export function newReplicaSet(deployment: Deployment, revision: number): ReplicaSet {
+export function newReplicaSet(deployment: Deployment, revision: bigint): ReplicaSet {
   const { name, namespace } = deployment.metadata;
   const template = cloneJson(deployment.spec?.template ?? {});
   const hash = podTemplateHash(template, deployment.status?.collisionCount);
@@ -82,7 +83,7 @@ export function newReplicaSet(deployment: Deployment, revision: number): Replica
 }
 
 /** The ReplicaSet of the current template with up-to-date annotations. The same object if nothing changes. */
-export function refreshed(deployment: Deployment, replicaSet: ReplicaSet, revision: number): ReplicaSet {
+export function refreshed(deployment: Deployment, replicaSet: ReplicaSet, revision: bigint): ReplicaSet {
   const annotations = annotationsFor(deployment, replicaSet.metadata.annotations ?? {}, revision);
   const minReadySeconds = deployment.spec?.minReadySeconds ?? 0;
   const isSame =
@@ -96,12 +97,12 @@ export function refreshed(deployment: Deployment, replicaSet: ReplicaSet, revisi
 function annotationsFor(
   deployment: Deployment,
   present: Readonly<Record<string, string>>,
-  revision: number,
+  revision: bigint,
 ): Record<string, string> {
   const copied = Object.entries(deployment.metadata.annotations ?? {}).filter(([key]) => !ownAnnotations.has(key));
   const annotations: Record<string, string> = { ...present, ...Object.fromEntries(copied) };
   const old = present[revisionAnnotation];
-  if (Number(old ?? 0) < revision) {
+  if (parseRevision(old) < revision) {
     annotations[revisionAnnotation] = String(revision);
     if (old) annotations[revisionHistoryAnnotation] = withHistory(present[revisionHistoryAnnotation], old);
   }
