@@ -81,6 +81,10 @@ describe("in order", () => {
     ["nnnnx", ""],
     // An unready pod blocks all later steps, also deletions.
     ["nNnnn", ""],
+    // An unready surplus pod is deleted only if all other pods are ready.
+    ["nnnnN", "-4"],
+    ["nnnNn", "-4"],
+    ["nnnNN", ""],
   ])("%s → %s", (pods, expected) => expect(next(pods)).toBe(expected));
 
   test.each([

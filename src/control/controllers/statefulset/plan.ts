@@ -62,11 +62,18 @@ function planPods(facts: StatefulSetFacts): PodsPlan {
     else if (isAvailable(facts, pod)) continue;
     if (isOrdered) return { create, remove };
   }
-  for (const pod of surplus) {
-    if (!isTerminating(pod)) remove.push(pod);
-    if (isOrdered) return { create, remove };
-  }
+  if (isOrdered && surplus.length > 0) return { create, remove: nextSurplus(facts, surplus) };
+  remove.push(...surplus.filter((pod) => !isTerminating(pod)));
   return { create, remove: [...remove, ...planUpdate(facts, [...wanted.values()])] };
+}
+
+/**
+ * The pod with the highest ordinal, if it can be deleted now. While that pod and another one are both unavailable, the
+ * application may be damaged, and scaling waits.
+ */
+function nextSurplus(facts: StatefulSetFacts, [highest, ...others]: readonly Pod[]): readonly Pod[] {
+  if (!highest || isTerminating(highest)) return [];
+  return isAvailable(facts, highest) || others.every((pod) => isAvailable(facts, pod)) ? [highest] : [];
 }
 
 /** Wanted pods from the lowest ordinal, and surplus pods from the highest. */
