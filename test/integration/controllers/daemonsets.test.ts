@@ -1,5 +1,5 @@
 /** DaemonSets against the real API server and scheduler. */
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { DaemonSet } from "../../../src/api/types/apps.v1.ts";
 import { resourceReferences } from "../../../src/api/client/index.ts";
 import { planRevision } from "../../../src/control/controllers/shared/revision-plan.ts";
@@ -42,6 +42,9 @@ test("every node has its daemon pod: new nodes, cordoned nodes, and nodes withou
       cluster.pods,
     );
   await settled(["n1", "n2"]);
+  const [revision] = (await client.list(controllerRevisions, { namespace: "default" })).items;
+  expect([...cluster.pods.list()][0]!.metadata.labels).toMatchObject(revision!.metadata.labels!);
+  expect(JSON.stringify(revision!.data)).toStartWith('{"spec":{"template":{"$patch":"replace","metadata":');
 
   const third = await addNode(cluster, newNode("n3"));
   await settled(["n1", "n2", "n3"]);

@@ -3,14 +3,20 @@
  * an older revision are created from them. Pure.
  */
 import { cloneJson } from "../../../lib/base/index.ts";
-import { newControllerRef, podTemplateHash, semanticallyEqual, type KubeObject } from "../../../api/index.ts";
+import {
+  canonicalJson,
+  newControllerRef,
+  podTemplateHash,
+  semanticallyEqual,
+  type KubeObject,
+} from "../../../api/index.ts";
 import type { ControllerRevision } from "../../../api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "../../../api/types/core.v1.ts";
 import { apiVersionOf, type ResourceReference } from "../../../api/client/index.ts";
 
-/** On a ControllerRevision: the hash in its name. */
-export const revisionHashLabel = "controller.kubernetes.io/hash";
-/** On a pod: the revision that it was created from. */
+/** On a ControllerRevision of a StatefulSet: the hash in its name. */
+const revisionHashLabel = "controller.kubernetes.io/hash";
+/** On a pod: the revision that it was created from. A revision of a DaemonSet has the same label as its pods. */
 export const podRevisionLabel = "controller-revision-hash";
 
 export interface RevisionedWorkload extends KubeObject {
@@ -54,33 +60,36 @@ export function templateOf(revision: ControllerRevision): PodTemplateSpec {
   return template;
 }
 
-export const hashOfRevision = (revision: ControllerRevision): string =>
-  revision.metadata.labels?.[revisionHashLabel] ?? "";
+export const hashOfRevision = ({ metadata: { labels } }: ControllerRevision): string =>
+  labels?.[revisionHashLabel] ?? labels?.[podRevisionLabel] ?? "";
 
 /** A strategic merge patch of the workload, which an undo applies. */
 interface RevisionData {
   readonly spec: { readonly template: PodTemplateSpec & { readonly $patch: "replace" } };
 }
 
-const dataOf = (template: PodTemplateSpec): RevisionData => ({
-  spec: { template: { ...template, $patch: "replace" } },
-});
+/** The keys are sorted, because kubectl compares the bytes with those of a patch of its own. */
+const dataOf = (template: PodTemplateSpec): RevisionData =>
+  JSON.parse(canonicalJson({ spec: { template: { ...template, $patch: "replace" } } }));
 
 function newRevision<T extends RevisionedWorkload>(
   owner: T,
   resource: ResourceReference<T>,
   revision: number,
 ): ControllerRevision {
-  const { name, namespace } = owner.metadata;
+  const { name, namespace, annotations } = owner.metadata;
   const template = cloneJson(owner.spec?.template ?? {});
   const hash = podTemplateHash(template, owner.status?.collisionCount);
+  const hashLabel = resource.kind === "DaemonSet" ? podRevisionLabel : revisionHashLabel;
   return {
     apiVersion: "apps/v1",
     kind: "ControllerRevision",
     metadata: {
       name: `${name}-${hash}`,
       namespace,
-      labels: { ...template.metadata?.labels, [revisionHashLabel]: hash },
+      labels: { ...template.metadata?.labels, [hashLabel]: hash },
+      // `kubectl rollout history` shows `kubernetes.io/change-cause`.
+      ...(annotations ? { annotations: { ...annotations } } : {}),
       ownerReferences: [newControllerRef(owner, { apiVersion: apiVersionOf(resource), kind: resource.kind })],
     },
     data: dataOf(template),
