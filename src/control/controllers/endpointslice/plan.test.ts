@@ -110,6 +110,14 @@ describe("planSlices", () => {
     expect(slices.writes).toBe(0);
   });
 
+  test("the empty slice takes the first endpoint, so that a reader never sees two slices", () => {
+    const slices = new Slices();
+    slices.apply(testService(), []);
+    slices.apply(testService(), pods(1));
+    expect([slices.writes, slices.items.map(({ metadata }) => metadata.name)]).toEqual([1, ["s0"]]);
+    expect(slices.endpoints).toMatchObject([{ ports: [{ port: 8080 }] }]);
+  });
+
   test("a named port is found per pod, so pods that differ are in different slices", () => {
     const service = testService({ ports: [{ name: "web", port: 80, targetPort: "http", protocol: "TCP" }] });
     const withPort = (name: string, port: number) =>

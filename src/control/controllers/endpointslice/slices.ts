@@ -51,13 +51,13 @@ export function distribute(
     readonly endpoints: Endpoint[];
     readonly ports: readonly EndpointPort[];
   }[] = [];
-  const fresh: EndpointSlice[] = [];
+  const fresh: Content[] = [];
   for (const [key, { addressType, ports, endpoints }] of groups) {
     const kept = (slicesOf.get(key) ?? []).map((slice) => ({ slice, ports, endpoints: takeKnown(slice, endpoints) }));
     filled.push(...kept);
     const rest = placeInRoom(kept, [...endpoints.values()]);
     for (let at = 0; at < rest.length; at += endpointsMax) {
-      fresh.push(newSlice(template, { addressType, ports, endpoints: rest.slice(at, at + endpointsMax) }));
+      fresh.push({ addressType, ports, endpoints: rest.slice(at, at + endpointsMax) });
     }
   }
   for (const [key, slices] of slicesOf) {
@@ -67,22 +67,26 @@ export function distribute(
   const occupied = filled.filter((each) => each.endpoints.length > 0);
   const empty = filled.filter((each) => each.endpoints.length === 0);
   // A Service always has a slice, which can be empty. So clients can tell "no endpoints" from "not known yet".
-  const placeholder = occupied.length === 0 && fresh.length === 0 ? takePlaceholder(empty) : undefined;
-  if (placeholder) occupied.push({ ...placeholder, ports: [] });
-  else if (occupied.length === 0 && fresh.length === 0) {
-    fresh.push(newSlice(template, { addressType: "IPv4", ports: [], endpoints: [] }));
+  if (occupied.length === 0 && fresh.length === 0) fresh.push({ addressType: "IPv4", ports: [], endpoints: [] });
+
+  // A slice that would be deleted takes the content of a new one. That is one write, and no reader sees both slices.
+  const create: EndpointSlice[] = [];
+  for (const content of fresh) {
+    const index = empty.findIndex(({ slice }) => slice.addressType === content.addressType);
+    if (index < 0) create.push(newSlice(template, content));
+    else occupied.push({ ...empty.splice(index, 1)[0]!, ports: content.ports, endpoints: [...content.endpoints] });
   }
 
   const update = occupied
     .map(({ slice, ports, endpoints }) => ({ slice, next: withContent(template, slice, ports, endpoints) }))
     .filter(({ slice, next }) => !isSameSlice(slice, next))
     .map(({ next }) => next);
-  return { create: fresh, update, remove: empty.map((each) => each.slice) };
+  return { create, update, remove: empty.map((each) => each.slice) };
 }
 
-function takePlaceholder<T extends { readonly slice: EndpointSlice }>(empty: T[]): T | undefined {
-  const index = empty.findIndex(({ slice }) => slice.addressType === "IPv4");
-  return index < 0 ? undefined : empty.splice(index, 1)[0];
+/** What one slice holds. */
+interface Content extends Omit<Group, "endpoints"> {
+  readonly endpoints: readonly Endpoint[];
 }
 
 /** Removes from `wanted` what the slice already has, and answers with these endpoints in the order of the slice. */
@@ -122,14 +126,7 @@ function placeInRoom(
 
 function newSlice(
   { name, namespace, labels, ownerReferences }: SliceTemplate,
-  {
-    addressType,
-    ports,
-    endpoints,
-  }: Pick<EndpointSlice, "addressType"> & {
-    readonly ports: readonly EndpointPort[];
-    readonly endpoints: readonly Endpoint[];
-  },
+  { addressType, ports, endpoints }: Content,
 ): EndpointSlice {
   return {
     apiVersion: "discovery.k8s.io/v1",
