@@ -49,6 +49,14 @@ export function isReason(error: unknown, ...reasons: readonly StatusReason[]): e
   return error instanceof ApiError && (reasons as readonly string[]).includes(error.reason);
 }
 
+/** The namespace is being deleted. No object can be created in it, and the controller need not try again. */
+export function isNamespaceTerminating(error: unknown): boolean {
+  return (
+    isReason(error, "Forbidden") &&
+    (error.status.details?.causes ?? []).some((each) => each.reason === "NamespaceTerminating")
+  );
+}
+
 /** An error in one field. Validation returns a list of them and never throws. */
 export interface FieldError {
   readonly type: FieldErrorType;

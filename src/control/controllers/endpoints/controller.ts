@@ -1,5 +1,5 @@
 /** Keeps the Endpoints object of each Service that has a selector. */
-import { isReason, keyOf } from "../../../api/index.ts";
+import { isNamespaceTerminating, isReason, keyOf } from "../../../api/index.ts";
 import type { Endpoints, Service } from "../../../api/types/core.v1.ts";
 import { resourceReferences, type ReconcileResult } from "../../../api/client/index.ts";
 import {
@@ -9,7 +9,6 @@ import {
   type ControllerDescriptor,
   type ControllerParts,
 } from "../controller.ts";
-import { isNamespaceTerminating } from "../shared/failures.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";

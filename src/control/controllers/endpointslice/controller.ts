@@ -1,10 +1,10 @@
 /** Keeps the EndpointSlices of Services that have a selector. */
-import { isReason } from "../../../api/index.ts";
+import { isNamespaceTerminating, isReason } from "../../../api/index.ts";
 import type { Node, Service } from "../../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
 import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
-import { errorText, isNamespaceTerminating } from "../shared/failures.ts";
+import { errorText } from "../shared/failures.ts";
 import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";

@@ -1,9 +1,8 @@
 /** Each namespace has a ServiceAccount called `default`, which pods use that name none. */
-import { isReason } from "../../../api/index.ts";
+import { isNamespaceTerminating, isReason } from "../../../api/index.ts";
 import type { Namespace } from "../../../api/types/core.v1.ts";
 import { resourceReferences } from "../../../api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { isNamespaceTerminating } from "../shared/failures.ts";
 
 const { namespaces: namespaceResource, serviceAccounts: serviceAccountResource } = resourceReferences;
 const accountName = "default";

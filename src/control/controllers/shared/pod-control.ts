@@ -2,7 +2,7 @@
  * Creates and deletes pods for controllers, reports it in events, and remembers what the informer does not show yet.
  */
 import { cloneJson } from "../../../lib/base/index.ts";
-import { isReason, newControllerRef, type KubeObject } from "../../../api/index.ts";
+import { isNamespaceTerminating, isReason, newControllerRef, type KubeObject } from "../../../api/index.ts";
 import type { Pod, PodTemplateSpec } from "../../../api/types/core.v1.ts";
 import {
   apiVersionOf,
@@ -14,7 +14,7 @@ import {
   type OwnWrites,
   type ResourceReference,
 } from "../../../api/client/index.ts";
-import { errorText, isNamespaceTerminating } from "./failures.ts";
+import { errorText } from "./failures.ts";
 import { inSlowStartBatches } from "./slow-start.ts";
 
 const podResource = resourceReferences.pods;

@@ -3,7 +3,7 @@
  * writes to the API follow beside them: first volumes, then devices, then the binding.
  */
 import { resourceReferences } from "../../../api/client/index.ts";
-import { hasResourceClaims, isReason } from "../../../api/index.ts";
+import { hasResourceClaims, isNamespaceTerminating, isReason } from "../../../api/index.ts";
 import { schedulerNameOf } from "../engine/profile-engines.ts";
 import type { ExtenderClients } from "../extenders/extender-clients.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
@@ -95,7 +95,7 @@ export class BindingCycle {
     const isBound = Boolean(current?.spec?.nodeName);
     if (hasResourceClaims(pod)) loop.track(devices.release(pod, { isBound }));
     // The informer shows, now or soon, that the pod is gone or that another client has bound it.
-    if (!current || isBound || isReason(error, "NotFound")) return;
+    if (!current || isBound || isReason(error, "NotFound") || isNamespaceTerminating(error)) return;
     counts.errors += 1;
     world.log.warn("binding failed, trying again", { pod: podName(pod), error });
     if (!queue.has(uid)) queue.putFailed({ ...next, info: cluster.podInfo(current) }, world.clock.monotonicMs());
