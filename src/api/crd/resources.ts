@@ -74,7 +74,8 @@ function resourceOf(
     defaults: (object) => versionSchema.complete(object),
     ...(version.subresources?.status
       ? {
-          prepareForCreate: separateStatus.prepareForCreate,
+          // A new object of a built-in kind has an empty status, but a custom resource has none.
+          prepareForCreate: (object) => void Reflect.deleteProperty(object, "status"),
           prepareForUpdate: separateStatus.prepareForUpdate,
         }
       : {}),

@@ -190,7 +190,7 @@ interface WithStatus extends KubeObject {
 /** For kinds with a status: writes to `/status` cannot change the spec, and other writes cannot change the status. */
 export const separateStatus = {
   prepareForCreate(object: WithStatus): void {
-    delete object.status;
+    object.status = {};
   },
   prepareForUpdate(next: WithStatus, old: WithStatus): void {
     keepField(next, old, "status");

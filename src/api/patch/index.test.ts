@@ -30,6 +30,16 @@ function apply(contentType: string, patch: unknown, type: string | undefined = "
   });
 }
 
+test("a JSON patch finds the empty structs that Go writes, but no other missing members", () => {
+  const add = (path: string, value: unknown) => apply(jsonPatchMediaType, [{ op: "add", path, value }]).object;
+  expect(add("/status/replicas", 2)).toMatchObject({ status: { replicas: 2 } });
+  expect(add("/spec/template/spec/containers/0/resources/limits", { cpu: "1" }).spec.template.spec).toMatchObject({
+    containers: [{ resources: { limits: { cpu: "1" } } }],
+  });
+  expect(refusal(() => add("/spec/template/spec/affinity/nodeAffinity", {})).code).toBe(422);
+  expect(refusal(() => add("/metadata/labels/a", "b")).code).toBe(422);
+});
+
 function refusal(run: () => unknown): { code: number; message: string } {
   try {
     run();

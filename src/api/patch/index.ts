@@ -11,10 +11,11 @@ import type { KubeObject } from "../meta/object.ts";
 import { ApiError, badRequest, requestEntityTooLarge, unsupportedMediaType } from "../meta/status.ts";
 import { findType, type StructType, typeOf, type TypeReference } from "../schema/index.ts";
 import { FailedTest, PatchError } from "./errors.ts";
-import { applyJsonPatch, operationsMax, parseJsonPatch } from "./json-patch.ts";
+import { operationsMax, parseJsonPatch } from "./json-patch.ts";
 import { applyMergePatch } from "./merge-patch.ts";
 import { applyStrategicMergePatch } from "./strategic.ts";
 import { type ThreeWayInput, threeWayPatch } from "./three-way.ts";
+import { applyTypedJsonPatch } from "./typed-json-patch.ts";
 
 export { PatchError };
 export const jsonPatchMediaType = "application/json-patch+json";
@@ -88,7 +89,11 @@ export function applyOperations(
   type: TypeReference | undefined,
 ): KubeObject | undefined {
   try {
-    const object = applyJsonPatch(cloneJson(original), parseJsonPatch(operations));
+    const object = applyTypedJsonPatch(
+      cloneJson(original),
+      parseJsonPatch(operations),
+      type === undefined ? undefined : typeOf(type),
+    );
     if (!isJsonObject(object)) throw new PatchError(422, "the patched document is not an object");
     return decodePatched<KubeObject>({ object, type, patchText: () => JSON.stringify(operations) }).object;
   } catch (error) {
@@ -106,7 +111,7 @@ function applierOf(mediaType: string, type: StructType | undefined): Apply {
       return (original, patch) => {
         const operations = parseJsonPatch(patch);
         if (operations.length > operationsMax) throw tooManyOperations(operations.length);
-        return applyJsonPatch(original, operations);
+        return applyTypedJsonPatch(original, operations, type);
       };
     case mergePatchMediaType:
       return (original, patch) => applyMergePatch(original, objectPatch(patch));

@@ -1,0 +1,36 @@
+/**
+ * JSON Patch for objects of a built-in type. Go writes a struct that is no pointer even if it is empty, such as `status`
+ * or the `resources` of a container. Patches rely on that, but a stored object may lack these members.
+ */
+import { getKey, isJsonObject, setKey } from "../../lib/base/index.ts";
+import type { StructType, Type } from "../schema/index.ts";
+import { applyJsonPatch, type JsonPatchOperation } from "./json-patch.ts";
+
+/** As `applyJsonPatch`, after adding the empty structs that the operations name. */
+export function applyTypedJsonPatch(
+  document: unknown,
+  operations: readonly JsonPatchOperation[],
+  type: StructType | undefined,
+): unknown {
+  if (type && !type.isCustom) {
+    for (const { path, from = "" } of operations)
+      for (const each of [path, from]) addEmptyStructs(document, type, each);
+  }
+  return applyJsonPatch(document, operations);
+}
+
+/** Follows the JSON pointer through structs and lists, as far as the document has them. */
+function addEmptyStructs(document: unknown, root: StructType, pointer: string): void {
+  let [value, type]: [unknown, Type] = [document, root];
+  for (const key of pointer.split("/").slice(1)) {
+    if (type.kind === "list" && Array.isArray(value)) {
+      [value, type] = [value.at(Number(key)), type.element];
+      continue;
+    }
+    if (type.kind !== "struct" || !isJsonObject(value)) return;
+    const field = type.field(key);
+    if (field === undefined) return;
+    if (field.type.kind === "struct" && !field.pointer && getKey(value, key) === undefined) setKey(value, key, {});
+    [value, type] = [getKey(value, key), field.type];
+  }
+}
