@@ -70,10 +70,10 @@ export class SchemaCollector {
   }
 
   #common(): CommonParts {
-    const { apiVersion, kind } = this.#struct(typeOf("meta/v1.PartialObjectMetadata"))["properties"] as Schema;
+    const { apiVersion, kind } = this.#struct(typeOf("meta/v1.Status"))["properties"] as Schema;
     return {
       typeMeta: { apiVersion, kind },
-      metadata: () => this.#dialect.property(this.ref("meta/v1.ObjectMeta")),
+      metadata: () => ({ ...this.#dialect.property(this.ref("meta/v1.ObjectMeta")), description: metadataText }),
     };
   }
 
@@ -188,6 +188,9 @@ export class SchemaCollector {
     return schema;
   }
 }
+
+const metadataText =
+  "Standard object's metadata. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#metadata";
 
 const PLAIN: Readonly<Partial<Record<ScalarType["scalar"], Schema>>> = {
   string: { type: "string" },
