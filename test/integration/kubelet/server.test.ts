@@ -78,7 +78,7 @@ function open(path: string, protocols: string[]): Promise<Client> {
   socket.binaryType = "arraybuffer";
   const messages: Uint8Array[] = [];
   const closed = Promise.withResolvers<number>();
-  socket.onmessage = ({ data }) => void messages.push(new Uint8Array(data as ArrayBuffer));
+  socket.onmessage = ({ data }) => void messages.push(new Uint8Array(Buffer.from(data)));
   socket.onclose = ({ code }) => closed.resolve(code);
   return new Promise((resolve, reject) => {
     socket.onopen = () => resolve({ socket, messages, closed: closed.promise });
@@ -159,6 +159,21 @@ describe("exec", () => {
       expect(channel(client, 1)).toBe("echo a b\n");
       expect(JSON.parse(channel(client, 3))).toEqual({ metadata: {}, status: "Success" });
     }
+  });
+
+  test.each([[["channel.k8s.io"]], [[]]])(
+    "with protocols %j, only a failure is reported, as text",
+    async (protocols) => {
+      const clients = [await open(path(["echo"]), protocols), await open(path(["fail"]), protocols)];
+      await Promise.all(clients.map(({ closed }) => closed));
+      expect(clients.map((client) => channel(client, 3))).toEqual(["", "command terminated with exit code 3"]);
+    },
+  );
+
+  test("speaks text with base64.channel.k8s.io", async () => {
+    const client = await open(path(["echo", "a"]), ["base64.channel.k8s.io"]);
+    await client.closed;
+    expect(client.messages.map((each) => new TextDecoder().decode(each))).toEqual(["1", `1${btoa("echo a\n")}`]);
   });
 
   test("reports the exit code", async () => {

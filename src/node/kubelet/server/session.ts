@@ -13,7 +13,7 @@ export interface Session {
 }
 
 export interface SessionOptions {
-  /** Supported subprotocols, the preferred ones first. */
+  /** Supported subprotocols, the preferred ones first. The empty text is for clients that name none. */
   readonly protocols: Readonly<Record<Transport, readonly string[]>>;
   readonly serve: (stream: ByteStream, protocol: string) => Promise<void>;
 }
@@ -36,11 +36,11 @@ export async function acceptSession(
   const names = offered.split(",").map((name) => name.trim());
   const protocol = supported.find((name) => names.includes(name));
   if (protocol === undefined) {
-    const problem = `client supports [${offered}], server accepts [${supported.join(" ")}]`;
+    const problem = `client supports [${offered}], server accepts [${supported.join(" ").trim()}]`;
     const status = transport === "spdy" ? 403 : 400;
     throw new RequestError(status, `unable to upgrade: unable to negotiate protocol: ${problem}`);
   }
-  const headers = new Headers({ Connection: "Upgrade", [header]: protocol });
+  const headers = new Headers({ Connection: "Upgrade", ...(protocol === "" ? {} : { [header]: protocol }) });
   headers.set("Upgrade", transport === "spdy" ? "SPDY/3.1" : "websocket");
   if (transport === "websocket") {
     headers.set("Sec-WebSocket-Accept", await acceptKeyOf(request.headers.get("Sec-WebSocket-Key") ?? ""));

@@ -1,17 +1,28 @@
 /** The client of exec or attach over WebSocket. The first byte of a message is its channel. */
 import type { RemoteCommandClient, RemoteCommandStreams } from "./remote-command.ts";
-import type { WebSocketConnection } from "../../../lib/base/index.ts";
+import { concatBytes, type WebSocketConnection } from "../../../lib/base/index.ts";
 
-/** With v5 (KEP-4006) a client can close a channel. With v4 it cannot end its input. */
-export const channelProtocols = ["v5.channel.k8s.io", "v4.channel.k8s.io"] as const;
+/**
+ * Since v5 (KEP-4006) a client can end its input. Since v4 the error channel carries a Status; before, only the text of
+ * a failure. The forms with base64 use text messages. A client that names no protocol gets the first version.
+ */
+export const channelProtocols = [
+  "v5.channel.k8s.io",
+  "v4.channel.k8s.io",
+  "v4.base64.channel.k8s.io",
+  "channel.k8s.io",
+  "base64.channel.k8s.io",
+  "",
+] as const;
 
 const channels = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const;
 
 export function createWebSocketClient(
-  socket: WebSocketConnection,
+  connection: WebSocketConnection,
   options: { readonly protocol: string; readonly streams: RemoteCommandStreams },
 ): RemoteCommandClient {
   const { protocol, streams } = options;
+  const socket = protocol.includes("base64.") ? inBase64(connection) : connection;
   const send = (channel: number, bytes: Uint8Array) => sendOnChannel(socket, channel, bytes);
   return {
     async receive(input) {
@@ -37,8 +48,26 @@ export function createWebSocketClient(
     },
     write: (stream, bytes) => send(channels[stream], bytes),
     async finish(status) {
-      await send(channels.error, new TextEncoder().encode(JSON.stringify(status)));
+      const text = protocol.startsWith("v") ? JSON.stringify(status) : status.message;
+      if (text !== undefined) await send(channels.error, new TextEncoder().encode(text));
       await socket.close();
+    },
+  };
+}
+
+const digitZero = 0x30;
+
+/** Turns binary messages into text and back: the channel is a digit, and the payload is in base64. */
+function inBase64(socket: WebSocketConnection): WebSocketConnection {
+  return {
+    ...socket,
+    send: (message) => socket.sendText(new TextEncoder().encode(`${message[0]}${message.subarray(1).toBase64()}`)),
+    async *messages() {
+      for await (const text of socket.messages()) {
+        if (text.length === 0) continue;
+        const payload = Uint8Array.fromBase64(new TextDecoder().decode(text.subarray(1)));
+        yield concatBytes([Uint8Array.of(text[0]! - digitZero), payload]);
+      }
     },
   };
 }
