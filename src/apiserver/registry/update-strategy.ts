@@ -22,6 +22,8 @@ import { keepOld, setUpdateMetadata } from "./system-metadata.ts";
 export interface UpdateStrategy {
   /** Which rules `validate` has, if another thread can apply them too. */
   readonly validation?: "update" | "status";
+  /** The update is no change of intent, although it changes the spec. */
+  readonly keepsGeneration?: boolean;
   /** Puts back what this kind of update must not change, and sets what follows from the change. */
   prepare?(definition: ResourceDefinition, next: KubeObject, old: KubeObject, context: StrategyContext): void;
   validate(definition: ResourceDefinition, next: KubeObject, old: KubeObject): FieldError[];
@@ -54,6 +56,7 @@ export const statusStrategy: UpdateStrategy = {
 
 /** Updates by the server itself, such as a binding: only metadata is validated. */
 export const internalStrategy: UpdateStrategy = {
+  keepsGeneration: true,
   validate: (_, next, old) => validateObjectMetaUpdate(next.metadata, old.metadata),
 };
 
@@ -94,7 +97,8 @@ export function completeUpdate(
 ): void {
   setUpdateMetadata(next, old);
   strategy.prepare?.(definition, next, old, { nowMs, ...user });
-  if (definition.hasGeneration) next.metadata.generation = nextGeneration(definition, next, old);
+  if (definition.hasGeneration && !strategy.keepsGeneration)
+    next.metadata.generation = nextGeneration(definition, next, old);
 }
 
 /** The second half: `errors` are those of `strategy.validate`. */

@@ -115,6 +115,27 @@ function logs(url: URL): Response {
   );
 }
 
+function open(path: string, protocol = "v5.channel.k8s.io"): WebSocket {
+  return new WebSocket(`wss://127.0.0.1:${listener.port}${path}`, {
+    protocols: [protocol],
+    tls: { ca: pki.ca.certificate, cert: pki.admin.certificate, key: pki.admin.key },
+  } as never);
+}
+
+test("a binding does not raise the generation of a pod", async () => {
+  const { body } = await api.call("GET", `${pods}/app`);
+  expect([body.spec.nodeName !== undefined, body.metadata.generation]).toEqual([true, 1]);
+});
+
+test("the proxy of a node reaches its kubelet, also if the port is named", async () => {
+  const { nodeName } = (await api.call("GET", `${pods}/app`)).body.spec;
+  const { Port } = (await api.call("GET", `/api/v1/nodes/${nodeName}`)).body.status.daemonEndpoints.kubeletEndpoint;
+  for (const name of [nodeName, `${nodeName}:${Port}`]) {
+    const { text } = await api.call("GET", `/api/v1/nodes/${name}/proxy/containerLogs/a/b/c`);
+    expect(text).toBe("/containerLogs/a/b/c\n");
+  }
+});
+
 describe("log", () => {
   test("passes the client's parameters to the kubelet", async () => {
     const path = `${pods}/app/log?tailLines=5&timestamps=true&limitBytes=100&sinceSeconds=9&previous=true`;
@@ -150,6 +171,16 @@ describe("log", () => {
     expect([answer.code, answer.body.message]).toEqual([code, message]);
   });
 
+  test.each([
+    ["binary.k8s.io", (data: unknown) => String(data)],
+    ["base64.binary.k8s.io", (data: unknown) => atob(data as string)],
+  ])("comes over a WebSocket with %s", async (protocol, decode) => {
+    const socket = open(`${pods}/app/log`, protocol);
+    const { data } = await new Promise<MessageEvent>((resolve) => socket.addEventListener("message", resolve));
+    expect([socket.protocol, decode(data)]).toEqual([protocol, "/containerLogs/default/app/main\n"]);
+    socket.close();
+  });
+
   test("of a pod without a node is empty", async () => {
     const { code, text } = await api.call("GET", `${pods}/unplaced/log`);
     expect([code, text]).toEqual([200, ""]);
@@ -164,13 +195,6 @@ describe("log", () => {
 
 describe("exec", () => {
   const exec = (name: string, query: string) => `${pods}/${name}/exec?${query}&stdin=1&stdout=1`;
-
-  function open(path: string): WebSocket {
-    return new WebSocket(`wss://127.0.0.1:${listener.port}${path}`, {
-      protocols: ["v5.channel.k8s.io"],
-      tls: { ca: pki.ca.certificate, cert: pki.admin.certificate, key: pki.admin.key },
-    } as never);
-  }
 
   test("a WebSocket connects to the container", async () => {
     const socket = open(exec("app", "command=cat"));

@@ -9,6 +9,7 @@ import type { RequestContext } from "../../context.ts";
 import { sendToOne } from "../../outbound/failover.ts";
 import type { OutboundRequest } from "../../edge/http-transport.ts";
 import { unavailable } from "../../outbound/unavailable.ts";
+import type { KubeletTarget } from "../../types.ts";
 import { kubeletOn, reachKubelet } from "../pods/kubelet-target.ts";
 import { rewriteLinks } from "./proxy-links.ts";
 import { checkReachable, parseProxyName, podAddress, serviceEndpoints, splitProxyPath } from "./proxy-target.ts";
@@ -29,8 +30,9 @@ export async function handleProxy(request: ResourceRequest, { kind }: Subresourc
   await admitOwnKind(request, { operation: "CONNECT", object: options, dryRun: false });
 
   const target = parseProxyName(info.name, definition.plural);
-  if (definition.plural === "nodes" && target.port === "") return forwardToKubelet(request, target.name, passed);
-  const addresses = await addressesOf(request, target);
+  const kubelet = definition.plural === "nodes" ? await kubeletOn(request.parts, target.name) : undefined;
+  if (kubelet && ["", String(kubelet.port)].includes(target.port)) return forwardToKubelet(request, kubelet, passed);
+  const addresses = kubelet ? [`${kubelet.address}:${target.port}`] : await addressesOf(request, target);
   const outbound = { addresses, isTls: target.isTls, path: passed };
   if (isUpgrade(context) && context.isUpgradable) return upgrade(request, outbound);
   const answer = await send(request, outbound);
@@ -39,10 +41,6 @@ export async function handleProxy(request: ResourceRequest, { kind }: Subresourc
 
 async function addressesOf(request: ResourceRequest, target: ProxyName): Promise<readonly string[]> {
   const { parts, definition, info } = request;
-  if (definition.plural === "nodes") {
-    const { address } = await kubeletOn(parts, target.name);
-    return [`${address}:${target.port}`];
-  }
   const found = parts.registry.decode(definition, await parts.registry.get(definition, { ...info, name: target.name }));
   const addresses =
     definition.plural === "pods" ? [podAddress(found as Pod, target)] : serviceEndpoints(found, target, parts.backends);
@@ -109,11 +107,10 @@ async function upgrade(request: ResourceRequest, outbound: Outbound): Promise<Re
 /** Never forwards an upgrade, because permission to read from a node's kubelet must not allow commands in its pods. */
 async function forwardToKubelet(
   { parts, context }: ResourceRequest,
-  nodeName: string,
+  target: KubeletTarget,
   path: string,
 ): Promise<Response> {
   const { method, body, signal } = context.request;
-  const target = await kubeletOn(parts, nodeName);
   const answer = await reachKubelet(target, () =>
     parts.kubelet.request(target, `${path}${context.url.search}`, { method, body, signal }),
   );

@@ -1,6 +1,6 @@
 /**
  * Watches and followed logs over a WebSocket, as fabric8's client for Java asks for them. Each event is one text message.
- * Logs come in binary messages.
+ * Logs come in binary messages, or in base64 with the protocol `base64.binary.k8s.io`.
  */
 import { acceptKeyOf, concatBytes, createWebSocket, type WebSocketConnection } from "../../../lib/base/index.ts";
 import type { RequestContext } from "../../context.ts";
@@ -17,40 +17,40 @@ export async function overWebSocket(
   if (!response.ok || !response.body || key === null || !(isWatch || isLog)) return undefined;
   const [fromClient, toClient] = [new TransformStream<Uint8Array>(), new TransformStream<Uint8Array>()];
   const socket = createWebSocket({ readable: fromClient.readable, writable: toClient.writable });
+  const offered = (request.headers.get("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
+  const protocol = isLog ? offered.find((name) => logProtocols.includes(name)) : undefined;
   // A client that is gone ends the response, and with it this promise.
-  void send(socket, response.body, isWatch).catch(() => socket.close(1011));
+  void send(socket, response.body, isWatch ? eventWriter(socket) : logWriter(socket, protocol)).catch(() =>
+    socket.close(1011),
+  );
   return {
     headers: new Headers({
       Upgrade: "websocket",
       Connection: "Upgrade",
       "Sec-WebSocket-Accept": await acceptKeyOf(key),
+      ...(protocol === undefined ? {} : { "Sec-WebSocket-Protocol": protocol }),
     }),
     stream: { readable: toClient.readable, writable: fromClient.writable },
   };
 }
 
+const base64Protocol = "base64.binary.k8s.io";
+const logProtocols = ["binary.k8s.io", base64Protocol];
+
 const hasJson = ({ headers }: Response): boolean =>
   headers.get("content-type")?.startsWith("application/json") ?? false;
 
-async function send(socket: WebSocketConnection, body: ReadableStream<Uint8Array>, isText: boolean): Promise<void> {
+/** Sends the next bytes of a response. */
+type Writer = (bytes: Uint8Array) => Promise<void>;
+
+async function send(socket: WebSocketConnection, body: ReadableStream<Uint8Array>, write: Writer): Promise<void> {
   const reader = body.getReader();
   const receiving = receive(socket).finally(() => reader.cancel());
   try {
-    let rest: readonly Uint8Array[] = [];
     for (;;) {
       const { done, value } = await reader.read();
       if (done) break;
-      if (!isText) {
-        await socket.send(value);
-        continue;
-      }
-      let start = 0;
-      for (let end = value.indexOf(newline); end >= 0; end = value.indexOf(newline, start)) {
-        await socket.sendText(concatBytes([...rest, value.subarray(start, end)]));
-        rest = [];
-        start = end + 1;
-      }
-      if (start < value.length) rest = [...rest, value.subarray(start)];
+      await write(value);
     }
     await socket.close();
   } finally {
@@ -59,7 +59,25 @@ async function send(socket: WebSocketConnection, body: ReadableStream<Uint8Array
   }
 }
 
+function logWriter(socket: WebSocketConnection, protocol: string | undefined): Writer {
+  if (protocol !== base64Protocol) return (bytes) => socket.send(bytes);
+  return (bytes) => socket.sendText(new TextEncoder().encode(bytes.toBase64()));
+}
+
 const newline = 0x0a;
+
+function eventWriter(socket: WebSocketConnection): Writer {
+  let rest: readonly Uint8Array[] = [];
+  return async (bytes) => {
+    let start = 0;
+    for (let end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, start)) {
+      await socket.sendText(concatBytes([...rest, bytes.subarray(start, end)]));
+      rest = [];
+      start = end + 1;
+    }
+    if (start < bytes.length) rest = [...rest, bytes.subarray(start)];
+  };
+}
 
 /** Answers pings. Clients send nothing else; resolves when they close the socket. */
 async function receive(socket: WebSocketConnection): Promise<void> {
