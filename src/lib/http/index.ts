@@ -1,3 +1,4 @@
+export { ClientLimits } from "./client-limits.ts";
 export { ClientPool, type Server } from "./edge/client-pool.ts";
 export {
   type HttpClient,

@@ -88,6 +88,8 @@ export interface Connection {
 export interface ServerConnection extends Connection {
   /** The client has begun a request and has not finished its head. */
   readonly hasPartialHead: boolean;
+  /** Bytes that wait for the client: `output`, and what flow control holds back. */
+  readonly unsentBytes: number;
   /** Running exchanges go on; then the connection is over. */
   shutDown(): void;
 }

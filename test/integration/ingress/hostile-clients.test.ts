@@ -11,7 +11,7 @@ let running = 0;
 
 beforeAll(() => {
   server = listenHttp({
-    ...{ hostname: address, port: 0, patience: { headMs: 300, idleMs: 600 } },
+    ...{ hostname: address, port: 0, patience: { headMs: 300, idleMs: 600, stalledMs: 600 } },
     onRequest: () => (head, stream) => {
       running++;
       const events = {

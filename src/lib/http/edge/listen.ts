@@ -2,6 +2,7 @@
 import type { Socket, TCPSocketListener } from "bun";
 import { createSecureContext } from "node:tls";
 import { tlsCiphers } from "../../base/index.ts";
+import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import { Http1ServerConnection } from "../http1/server-connection.ts";
 import { Http2ServerConnection } from "../http2/server-connection.ts";
 import type { OnRequest, ServerConnection } from "../message.ts";
@@ -14,6 +15,8 @@ export interface HttpServerOptions {
   readonly tls?: HttpServerTls;
   readonly onRequest: (client: HttpClient) => OnRequest;
   readonly patience?: Patience;
+  /** Listeners of one process should share them. Default: limits for this one alone. */
+  readonly limits?: ClientLimits;
 }
 
 /** How long clients may take. */
@@ -22,14 +25,18 @@ export interface Patience {
   readonly headMs: number;
   /** Without a request. */
   readonly idleMs: number;
+  /** Without reading any byte of a response that waits. */
+  readonly stalledMs: number;
 }
 
 export interface HttpServerTls {
   /** PEM. For names without a certificate of their own. */
   readonly key: string;
   readonly cert: string;
-  /** Asked in each handshake, so that a new certificate is used at once. */
+  /** Asked in each handshake, so that a new certificate is used at once. The name is empty if the client has sent none. */
   readonly find: (serverName: string) => TlsContext | undefined;
+  /** The certificate that answers the challenge TLS-ALPN-01 of an ACME server (RFC 8737). */
+  readonly findChallenge?: (serverName: string) => TlsContext | undefined;
 }
 
 /** A key with its certificate, ready for handshakes. */
@@ -51,44 +58,81 @@ export interface HttpServer {
   close(graceMs: number): Promise<void>;
 }
 
-const connectionsMax = 20_000;
-const patienceDefault: Patience = { headMs: 15_000, idleMs: 75_000 };
+const patienceDefault: Patience = { headMs: 15_000, idleMs: 75_000, stalledMs: 300_000 };
 const keepAliveMs = 30_000;
+/** What clients with HTTP/2 send first. */
+const preface = "PRI * HTTP/2.0";
 
-interface Link {
-  readonly client: HttpClient;
+/** The connection of one client. */
+class Link implements LimitedConnection {
+  readonly address: string;
   /** Undefined before the version of the protocol is known. */
   connection: ServerConnection | undefined;
   pump: SocketPump<Link> | undefined;
   /** What came before. */
   early: Uint8Array | undefined;
+  /** Set if the client is an ACME server. */
+  challenge: TlsContext | undefined;
+  readonly #socket: Socket<Link>;
   /** What the client has to do next, and since when. */
-  state: "head" | "idle" | "busy";
-  stateSinceMs: number;
-}
+  #state: "head" | "idle" | "stalled" | "busy" = "head";
+  #stateSinceMs = performance.now();
+  /** At the last check. */
+  #writtenBytes = 0;
+  #unsentBytes = 0;
 
-function stateOf(connection: ServerConnection | undefined): Link["state"] {
-  if (connection === undefined || connection.hasPartialHead) return "head";
-  return connection.isIdle ? "idle" : "busy";
-}
+  constructor(socket: Socket<Link>) {
+    this.#socket = socket;
+    this.address = socket.remoteAddress;
+  }
 
-/** What clients with HTTP/2 send first. */
-const preface = "PRI * HTTP/2.0";
+  begin(connection: ServerConnection, limits: ClientLimits): void {
+    this.connection = connection;
+    this.pump = new SocketPump(connection, () => {
+      const { unsentBytes } = connection;
+      if (unsentBytes === this.#unsentBytes) return;
+      this.#unsentBytes = unsentBytes;
+      limits.setUnsent(this, unsentBytes);
+    });
+    this.pump.open(this.#socket);
+    if (this.early !== undefined) this.pump.received(this.early);
+    this.early = undefined;
+  }
+
+  /** Ends the connection if the client takes too long. */
+  check(nowMs: number, patience: Patience): void {
+    const { connection, pump } = this;
+    const isStalled = this.#unsentBytes > 0 && pump?.writtenBytes === this.#writtenBytes;
+    const isHead = connection === undefined || connection.hasPartialHead;
+    const state = isStalled ? "stalled" : isHead ? "head" : connection.isIdle ? "idle" : "busy";
+    // A connection with short requests is idle at each check.
+    const hasWorked = state === "idle" && pump?.writtenBytes !== this.#writtenBytes;
+    if (state !== this.#state || hasWorked) [this.#state, this.#stateSinceMs] = [state, nowMs];
+    this.#writtenBytes = pump?.writtenBytes ?? 0;
+    if (state === "busy" || nowMs - this.#stateSinceMs < patience[`${state}Ms`]) return;
+    if (state === "idle") this.shutDown();
+    else this.terminate();
+  }
+
+  shutDown(): void {
+    this.connection?.shutDown();
+    this.pump?.flush();
+  }
+
+  terminate(): void {
+    this.#socket.terminate();
+  }
+}
 
 export function listenHttp(options: HttpServerOptions): HttpServer {
-  const { hostname, port, tls, onRequest, patience = patienceDefault } = options;
-  const msMax = { head: patience.headMs, idle: patience.idleMs };
-  const links = new Set<Socket<Link>>();
+  const { hostname, port, tls, onRequest, patience = patienceDefault, limits = new ClientLimits() } = options;
+  const links = new Set<Link>();
   let onEmpty = (): void => undefined;
 
-  const begin = (socket: Socket<Link>, isHttp2: boolean): void => {
-    const { data } = socket;
-    const common = { onRequest: onRequest(data.client), onChange: () => data.pump!.changed() };
-    data.connection = isHttp2 ? new Http2ServerConnection(common) : new Http1ServerConnection(common);
-    data.pump = new SocketPump(data.connection);
-    data.pump.open(socket);
-    if (data.early !== undefined) data.pump.received(data.early);
-    data.early = undefined;
+  const begin = (link: Link, isHttp2: boolean): void => {
+    const client = { address: link.address, isSecure: tls !== undefined };
+    const common = { onRequest: onRequest(client), onChange: () => link.pump!.changed() };
+    link.begin(isHttp2 ? new Http2ServerConnection(common) : new Http1ServerConnection(common), limits);
   };
 
   const listener: TCPSocketListener<Link> = Bun.listen<Link>({
@@ -96,33 +140,25 @@ export function listenHttp(options: HttpServerOptions): HttpServer {
     ...(tls && { tls: { key: tls.key, cert: tls.cert, ciphers: tlsCiphers, ALPNProtocols: protocols } }),
     socket: {
       open(socket) {
-        socket.data = {
-          client: { address: socket.remoteAddress, isSecure: tls !== undefined },
-          ...{
-            connection: undefined,
-            pump: undefined,
-            early: undefined,
-            state: "head",
-            stateSinceMs: performance.now(),
-          },
-        };
-        if (links.size >= connectionsMax) return void socket.terminate();
-        links.add(socket);
+        socket.data = new Link(socket);
         socket.setNoDelay(true);
         socket.setKeepAlive(true, keepAliveMs);
+        const unnamed = tls?.find("");
+        if (unnamed !== undefined) useCertificate(socket, unnamed);
+        links.add(socket.data);
+        limits.add(socket.data);
       },
-      // Bun has this callback for node:tls, and does not describe it in its types.
-      ...(tls && { serverName: (_: unknown, name: string) => tls.find(name) }),
+      ...(tls && handshakeCallbacks(tls)),
       handshake: (socket, isValid) => {
-        if (isValid || socket.data.pump === undefined) begin(socket, socket.alpnProtocol === "h2");
+        if (socket.data.challenge !== undefined) socket.end();
+        else if (isValid || socket.data.pump === undefined) begin(socket.data, socket.alpnProtocol === "h2");
       },
-      data(socket, bytes) {
-        const { data } = socket;
-        if (data.pump !== undefined) return data.pump.received(bytes);
-        data.early = data.early === undefined ? bytes.slice() : Buffer.concat([data.early, bytes]);
+      data({ data: link }, bytes) {
+        if (link.pump !== undefined) return link.pump.received(bytes);
+        link.early = link.early === undefined ? bytes.slice() : Buffer.concat([link.early, bytes]);
         if (tls !== undefined) return;
-        const start = Buffer.from(data.early.subarray(0, preface.length)).toString("latin1");
-        if (start === preface || !preface.startsWith(start)) begin(socket, start === preface);
+        const start = Buffer.from(link.early.subarray(0, preface.length)).toString("latin1");
+        if (start === preface || !preface.startsWith(start)) begin(link, start === preface);
       },
       drain: (socket) => socket.data.pump?.drained(),
       end(socket) {
@@ -130,25 +166,18 @@ export function listenHttp(options: HttpServerOptions): HttpServer {
         else socket.data.pump.ended();
       },
       error: (socket, error) => socket.data.pump?.closed(error),
-      close(socket) {
-        links.delete(socket);
+      close({ data: link }) {
+        links.delete(link);
+        limits.delete(link);
         if (links.size === 0) onEmpty();
-        socket.data.pump?.closed(new Error("the client closed the connection"));
+        link.pump?.closed(new Error("the client closed the connection"));
       },
     },
   });
 
   const sweep = setInterval(() => {
     const nowMs = performance.now();
-    for (const socket of links) {
-      const { data } = socket;
-      const state = stateOf(data.connection);
-      if (state !== data.state) Object.assign(data, { state, stateSinceMs: nowMs });
-      if (state === "busy" || nowMs - data.stateSinceMs < msMax[state]) continue;
-      if (state === "head") socket.terminate();
-      else data.connection?.shutDown();
-      data.pump?.flush();
-    }
+    for (const link of links) link.check(nowMs, patience);
   }, patience.headMs / 3);
   sweep.unref();
 
@@ -157,20 +186,38 @@ export function listenHttp(options: HttpServerOptions): HttpServer {
     async close(graceMs) {
       listener.stop();
       clearInterval(sweep);
-      for (const { data } of links) {
-        data.connection?.shutDown();
-        data.pump?.flush();
-      }
+      for (const link of links) link.shutDown();
       if (links.size === 0) return;
       const empty = Promise.withResolvers<void>();
       onEmpty = empty.resolve;
       const timer = setTimeout(empty.resolve, graceMs);
       await empty.promise;
       clearTimeout(timer);
-      for (const socket of links) socket.terminate();
+      for (const link of links) link.terminate();
     },
   };
 }
 
+/**
+ * Bun has these callbacks for node:tls, and does not describe them in its types. With TLS 1.2 it calls `serverName` first,
+ * with TLS 1.3 `alpnCallback`.
+ */
+const handshakeCallbacks = ({ find, findChallenge }: HttpServerTls): object => ({
+  serverName: (_: unknown, name: string, socket: Socket<Link> | undefined) => socket?.data.challenge ?? find(name),
+  /** False: one of `protocols` is chosen. */
+  alpnCallback(socket: Socket<Link>, name: string | undefined, offered: Uint8Array): string | false {
+    const challenge = challengeOnly.equals(offered) ? findChallenge?.(name ?? "") : undefined;
+    if (challenge === undefined) return false;
+    socket.data.challenge = challenge;
+    useCertificate(socket, challenge);
+    return challengeProtocol;
+  },
+});
+
+const useCertificate = (socket: Socket<Link>, context: TlsContext): void =>
+  (socket as unknown as { setKeyCert(context: TlsContext): void }).setKeyCert(context);
+
+const challengeProtocol = "acme-tls/1";
 /** As TLS sends the list: each name with its length in front. */
 const protocols = Buffer.from("\x02h2\x08http/1.1", "latin1");
+const challengeOnly = Buffer.from(`\x0a${challengeProtocol}`, "latin1");

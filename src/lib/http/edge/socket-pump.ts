@@ -10,6 +10,9 @@ const lingerMs = 30_000;
 
 export class SocketPump<Data> {
   readonly connection: Connection;
+  /** Bytes that the socket has taken. */
+  writtenBytes = 0;
+  readonly #onFlushed: (() => void) | undefined;
   #socket: Socket<Data> | undefined;
   #isScheduled = false;
   #isBlocked = false;
@@ -17,8 +20,10 @@ export class SocketPump<Data> {
   #isEnding = false;
   #isClosed = false;
 
-  constructor(connection: Connection) {
+  /** `onFlushed`: the socket has got all that it takes for now. */
+  constructor(connection: Connection, onFlushed?: () => void) {
     this.connection = connection;
+    this.#onFlushed = onFlushed;
   }
 
   /** Until then, output waits in the connection. */
@@ -53,8 +58,11 @@ export class SocketPump<Data> {
       // The connection is closed, which Bun does not always report by an event.
       if (written < 0) return void socket.terminate();
       this.#isBlocked = written < output.length;
+      this.writtenBytes += written;
       this.connection.sent(written);
     }
+    this.#onFlushed?.();
+    if (this.#isClosed) return;
     if (this.connection.isOver && !this.#isBlocked) return this.#end(socket);
     const { isPaused } = this.connection;
     if (isPaused === this.#isPaused) return;

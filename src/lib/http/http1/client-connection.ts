@@ -153,7 +153,7 @@ export class Http1ClientConnection implements ClientConnection {
     if (this.#exchange !== exchange) return;
     this.#exchange = undefined;
     this.#unread = 0;
-    this.#isOver ||= !exchange.isKept || !exchange.hasSent;
+    this.#isOver ||= !exchange.isKept || !exchange.hasSent || !exchange.request.isKept;
   }
 
   ended(): void {

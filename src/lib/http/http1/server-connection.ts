@@ -73,6 +73,10 @@ export class Http1ServerConnection implements ServerConnection {
     return this.#exchange === undefined && this.#rest.length > 0;
   }
 
+  get unsentBytes(): number {
+    return this.#out.length;
+  }
+
   get isOver(): boolean {
     return this.#isOver;
   }

@@ -9,7 +9,7 @@ import {
 import { Http2Connection } from "./connection.ts";
 import type { Header } from "./hpack.ts";
 import { errorCodes } from "./http2-error.ts";
-import { headersOfRequest, responseOf } from "./message-head.ts";
+import { areValidFields, headersOfRequest, responseOf } from "./message-head.ts";
 
 export interface Http2ClientOptions {
   /** `output`, `isPaused` or `isOver` may have changed outside of a call of the socket's owner. */
@@ -114,11 +114,12 @@ export class Http2ClientConnection implements ClientConnection {
   #onHeaders(stream: number, headers: readonly Header[], isEnd: boolean): void {
     const exchange = this.#exchanges.get(stream);
     if (exchange === undefined) return;
-    if (exchange.hasResponse) {
-      this.#take(stream);
-      return exchange.events.onEnd(headers);
-    }
     try {
+      if (exchange.hasResponse) {
+        if (!areValidFields(headers)) throw new HttpError(502, "the trailers of the response are not valid");
+        this.#take(stream);
+        return exchange.events.onEnd(headers);
+      }
       const head = responseOf(headers, !isEnd);
       // 100 and 103 come before the response.
       if (head.status < 200) return;

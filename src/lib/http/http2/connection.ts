@@ -154,6 +154,13 @@ export class Http2Connection {
     if (this.#waiting.size > 0 && this.#out.length < this.#limits.outputBytesHigh) this.#pumpAll();
   }
 
+  /** Bytes of all streams that wait, with `output`. */
+  get unsentBytes(): number {
+    let bytes = this.#out.length;
+    for (const { queue } of this.#waiting) bytes += queue.length;
+    return bytes;
+  }
+
   /** Bytes of a stream that wait for a window or for the socket. */
   queuedBytes(stream: number): number {
     return this.#streams.get(stream)?.queue.length ?? 0;

@@ -23,7 +23,7 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
       if (!pseudoHeaders.has(name) || pseudo.has(name) || isMisplaced) throw invalid();
       pseudo.set(name, value);
     } else {
-      if (!/^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name) || forbidden.has(name)) throw invalid();
+      if (!isName(name)) throw invalid();
       // RFC 9113 §8.2.3: HTTP/1.1 has a single field for all cookies.
       if (name === "cookie") cookies.push(value);
       else if (name === "host") host = value;
@@ -36,10 +36,24 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
   const isTarget = /^\/[!-~]*$/.test(target) || (target === "*" && method === "OPTIONS");
   if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(method) || !isTarget) throw invalid();
   if (authority === "" || !isAuthority(authority)) throw new HttpError(400, "the name of the host is not valid");
-  const lengths = headers.filter(([name]) => name === "content-length");
-  if (lengths.length > 1 || (lengths.length === 1 && !/^\d{1,15}$/.test(lengths[0]![1]))) throw invalid();
+  // A server with HTTP/1.1 would take the next request of its connection for the missing body.
+  if ((lengthOf(headers) ?? 0) > 0 && !hasBody) throw invalid();
   return { method, authority, target, headers, hasBody };
 }
+
+/** The value of Content-Length. Throws HttpError if there are several, or if it is no number. */
+export function lengthOf(headers: readonly Header[]): number | undefined {
+  const [first, second] = headers.filter(([name]) => name === "content-length");
+  if (first === undefined) return undefined;
+  if (second !== undefined || !/^\d{1,15}$/.test(first[1])) throw new HttpError(400, "the Content-Length is not valid");
+  return Number(first[1]);
+}
+
+/** Whether the fields can be passed on as lines of HTTP/1.1. HPACK itself allows any bytes, also line breaks. */
+export const areValidFields = (fields: readonly Header[]): boolean =>
+  fields.every(([name, value]) => isName(name) && !controls.test(value));
+
+const isName = (name: string): boolean => /^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name) && !forbidden.has(name);
 
 const invalid = (): HttpError => new HttpError(400, "the headers of the request are not valid");
 
@@ -59,10 +73,8 @@ export const headersOfRequest = ({ method, authority, target, headers }: Request
 export function responseOf(received: readonly Header[], hasBody: boolean): ResponseHead {
   const [first, ...headers] = received;
   if (first?.[0] !== ":status" || !/^[1-9]\d\d$/.test(first[1])) throw new HttpError(502, "the status is not valid");
-  const isValid = headers.every(
-    ([name, value]) => !name.startsWith(":") && !forbidden.has(name) && !controls.test(value),
-  );
-  if (!isValid) throw new HttpError(502, "the headers of the response are not valid");
+  if (!areValidFields(headers)) throw new HttpError(502, "the headers of the response are not valid");
+  lengthOf(headers);
   return { status: Number(first[1]), headers, hasBody };
 }
 

@@ -2,7 +2,7 @@
 import { type BodyEvents, type Header, HttpError, type OnRequest, type ServerConnection } from "../message.ts";
 import { Http2Connection, type Http2Limits } from "./connection.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
-import { headersOfResponse, requestOf } from "./message-head.ts";
+import { areValidFields, headersOfResponse, lengthOf, requestOf } from "./message-head.ts";
 
 export interface Http2ServerOptions {
   readonly onRequest: OnRequest;
@@ -20,10 +20,16 @@ const limitsDefault: Partial<Http2Limits> = {
 /** A client that cancels more requests than it lets finish, and at least so many, only makes work. */
 const cancelledMax = 200;
 
+interface Exchange {
+  readonly events: BodyEvents;
+  /** Of the body, by its Content-Length. Undefined: the request has none. */
+  bytesLeft: number | undefined;
+}
+
 export class Http2ServerConnection implements ServerConnection {
   readonly #options: Http2ServerOptions;
   readonly #http2: Http2Connection;
-  readonly #exchanges = new Map<number, BodyEvents>();
+  readonly #exchanges = new Map<number, Exchange>();
   #cancelled = 0;
   #finished = 0;
   #isShutDown = false;
@@ -36,7 +42,7 @@ export class Http2ServerConnection implements ServerConnection {
         onHeaders: (stream, headers, isEnd) => this.#onHeaders(stream, headers, isEnd),
         onData: (stream, bytes, isEnd) => this.#onData(stream, bytes, isEnd),
         onReset: (stream) => this.#onReset(stream),
-        onDrained: (stream) => this.#exchanges.get(stream)?.onDrained(),
+        onDrained: (stream) => this.#exchanges.get(stream)?.events.onDrained(),
         ...{ onGoAway: () => undefined, onPong: () => undefined },
         onError: (error) => this.closed(error),
       },
@@ -65,6 +71,10 @@ export class Http2ServerConnection implements ServerConnection {
     return false;
   }
 
+  get unsentBytes(): number {
+    return this.#http2.unsentBytes;
+  }
+
   sent(count: number): void {
     this.#http2.sent(count);
   }
@@ -81,7 +91,7 @@ export class Http2ServerConnection implements ServerConnection {
     const exchanges = [...this.#exchanges.values()];
     this.#exchanges.clear();
     this.#isShutDown = true;
-    for (const events of exchanges) events.onAborted(reason);
+    for (const { events } of exchanges) events.onAborted(reason);
   }
 
   shutDown(): void {
@@ -93,8 +103,8 @@ export class Http2ServerConnection implements ServerConnection {
   #onHeaders(stream: number, headers: readonly Header[], isEnd: boolean): void {
     const running = this.#exchanges.get(stream);
     if (running !== undefined) {
-      if (isEnd) running.onEnd(headers);
-      else this.#http2.reset(stream, errorCodes.protocolError);
+      if (isEnd && !running.bytesLeft && areValidFields(headers)) running.events.onEnd(headers);
+      else this.#refuse(stream);
       return;
     }
     try {
@@ -150,18 +160,28 @@ export class Http2ServerConnection implements ServerConnection {
         return http2.queuedBytes(stream) > 0;
       },
     });
-    if (isOpen) this.#exchanges.set(stream, events);
+    if (isOpen) this.#exchanges.set(stream, { events, bytesLeft: lengthOf(head.headers) });
   }
 
   #onData(stream: number, bytes: Uint8Array, isEnd: boolean): void {
-    const events = this.#exchanges.get(stream);
-    if (events === undefined) return this.#http2.consume(stream, bytes.length);
-    if (bytes.length > 0) events.onData(bytes);
-    if (isEnd) events.onEnd([]);
+    const exchange = this.#exchanges.get(stream);
+    if (exchange === undefined) return this.#http2.consume(stream, bytes.length);
+    if (exchange.bytesLeft !== undefined) {
+      exchange.bytesLeft -= bytes.length;
+      if (exchange.bytesLeft < 0 || (isEnd && exchange.bytesLeft > 0)) return this.#refuse(stream);
+    }
+    if (bytes.length > 0) exchange.events.onData(bytes);
+    if (isEnd) exchange.events.onEnd([]);
+  }
+
+  /** The request is malformed (RFC 9113 §8.1.1). */
+  #refuse(stream: number): void {
+    this.#http2.reset(stream, errorCodes.protocolError);
+    this.#onReset(stream);
   }
 
   #onReset(stream: number): void {
-    const events = this.#exchanges.get(stream);
+    const events = this.#exchanges.get(stream)?.events;
     this.#exchanges.delete(stream);
     this.#cancelled++;
     events?.onAborted(new Error("the client cancelled the request"));
