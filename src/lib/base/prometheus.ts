@@ -34,3 +34,42 @@ export function formatLabels(labels: Readonly<Record<string, string>>): string {
 }
 
 export const joinLabels = (...labels: readonly string[]): string => labels.filter((each) => each !== "").join(",");
+
+export class Histogram {
+  readonly bounds: readonly number[];
+  /** How many values were at most each bound. */
+  readonly buckets: number[];
+  count = 0;
+  sum = 0;
+
+  /** `bounds`: in rising order. */
+  constructor(bounds: readonly number[]) {
+    this.bounds = bounds;
+    this.buckets = bounds.map(() => 0);
+  }
+
+  add(value: number): void {
+    this.count++;
+    this.sum += value;
+    for (let index = this.bounds.length - 1; index >= 0 && value <= this.bounds[index]!; index--)
+      this.buckets[index]!++;
+  }
+}
+
+export function formatHistograms(
+  { name, help }: Family,
+  series: readonly { readonly labels: string; readonly histogram: Histogram }[],
+): string {
+  let text = `# HELP ${name} ${help}\n# TYPE ${name} histogram\n`;
+  for (const { labels, histogram } of series) {
+    const { bounds, buckets, count, sum } = histogram;
+    for (const [index, bound] of [...bounds, "+Inf"].entries()) {
+      text += formatValue(`${name}_bucket`, {
+        labels: joinLabels(labels, `le="${bound}"`),
+        value: buckets[index] ?? count,
+      });
+    }
+    text += formatValue(`${name}_sum`, { labels, value: sum }) + formatValue(`${name}_count`, { labels, value: count });
+  }
+  return text;
+}

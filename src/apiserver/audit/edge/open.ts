@@ -7,8 +7,7 @@ import { defaultPolicy } from "../default-policy.ts";
 import { type Policy, policyKind } from "../policy.ts";
 import { withheldResources } from "../secrets.ts";
 import { type Send, webhookOutput } from "../webhook-output.ts";
-import { LogFile, type LogFileOptions } from "./log-file.ts";
-import { standardOutput } from "./standard-output.ts";
+import { LogFile, type LogFileOptions, standardOutput } from "../../../lib/log-file/edge/index.ts";
 
 export interface AuditSettings {
   /** Absent: the default policy. */

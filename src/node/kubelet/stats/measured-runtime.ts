@@ -4,9 +4,9 @@ import {
   type Clock,
   type Family,
   formatFamily,
+  formatHistograms,
   formatLabels,
-  formatValue,
-  joinLabels,
+  Histogram,
   type Value,
 } from "../../../lib/base/index.ts";
 
@@ -33,17 +33,8 @@ const boundsSeconds = [
   0.005, 0.0125, 0.03125, 0.078125, 0.1953125, 0.48828125, 1.220703125, 3.0517578125, 7.62939453125,
 ];
 
-class Operations {
-  readonly buckets = boundsSeconds.map(() => 0);
-  count = 0;
+class Operations extends Histogram {
   errors = 0;
-  seconds = 0;
-
-  add(seconds: number): void {
-    this.count++;
-    this.seconds += seconds;
-    for (const [index, bound] of boundsSeconds.entries()) if (seconds <= bound) this.buckets[index]!++;
-  }
 }
 
 export interface MeasuredRuntime {
@@ -54,7 +45,7 @@ export interface MeasuredRuntime {
 export function measureRuntime(runtime: Runtime, clock: Clock): MeasuredRuntime {
   const all = new Map<Operation, Operations>();
   const measured = (method: (...parameters: unknown[]) => Promise<unknown>, operation: Operation) => {
-    const own = new Operations();
+    const own = new Operations(boundsSeconds);
     all.set(operation, own);
     return async (...parameters: unknown[]) => {
       const startMs = clock.monotonicMs();
@@ -100,16 +91,6 @@ function format(all: ReadonlyMap<Operation, Operations>): string {
   const labeled = used.map(([name, own]) => ({ labels: formatLabels({ operation_type: name }), own }));
   const values = (of: (own: Operations) => number): readonly Value[] =>
     labeled.map(({ labels, own }) => ({ labels, value: of(own) }));
-  const histograms = labeled.map(({ labels, own }) =>
-    [
-      ...boundsSeconds.map((bound, index) => [`le="${bound}"`, own.buckets[index]!] as const),
-      ['le="+Inf"', own.count] as const,
-    ]
-      .map(([le, value]) => formatValue(`${durations.name}_bucket`, { labels: joinLabels(labels, le), value }))
-      .concat(formatValue(`${durations.name}_sum`, { labels, value: own.seconds }))
-      .concat(formatValue(`${durations.name}_count`, { labels, value: own.count }))
-      .join(""),
-  );
   return [
     formatFamily(
       family("_total", "counter", "Operations of the runtime"),
@@ -119,7 +100,9 @@ function format(all: ReadonlyMap<Operation, Operations>): string {
       family("_errors_total", "counter", "Failed operations of the runtime"),
       values((each) => each.errors),
     ),
-    `# HELP ${durations.name} ${durations.help}\n# TYPE ${durations.name} histogram\n`,
-    ...histograms,
+    formatHistograms(
+      durations,
+      labeled.map(({ labels, own }) => ({ labels, histogram: own })),
+    ),
   ].join("");
 }

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSy
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { testFolder } from "../../../../test/support/test-folder.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { createFakeWorld } from "../../base/fake-world.ts";
 import { LogFile, type LogFileOptions } from "./log-file.ts";
 
 const { log } = createFakeWorld();

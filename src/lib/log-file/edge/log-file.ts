@@ -7,8 +7,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import type { Logger } from "../../../lib/base/index.ts";
-import type { AuditOutput } from "../buffered-backend.ts";
+import type { Logger } from "../../base/index.ts";
 
 export interface LogFileOptions {
   readonly path: string;
@@ -34,7 +33,7 @@ interface OpenFile {
 const lookIntervalMs = 1_000;
 const newline = 0x0a;
 
-export class LogFile implements AuditOutput {
+export class LogFile {
   readonly name = "log";
   readonly #options: LogFileOptions;
   #file: OpenFile | undefined;
@@ -101,7 +100,9 @@ export class LogFile implements AuditOutput {
   #clean(): void {
     this.#cleaning = this.#cleaning
       .then(() => cleanBackups(this.#options, Date.now()))
-      .catch((error: unknown) => this.#options.log.warn("old audit logs cannot be cleaned up", { error }));
+      .catch((error: unknown) =>
+        this.#options.log.warn("old logs cannot be cleaned up", { path: this.#options.path, error }),
+      );
   }
 
   async close(): Promise<void> {

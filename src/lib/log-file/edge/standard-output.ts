@@ -1,0 +1,11 @@
+import type { LogFile } from "./log-file.ts";
+
+/** In place of a file, for the path `-`. */
+export const standardOutput: Pick<LogFile, "name" | "write" | "close"> = {
+  name: "log",
+  write: (lines) =>
+    new Promise((resolve, reject) => {
+      process.stdout.write(`${lines.join("\n")}\n`, (error) => (error ? reject(error) : resolve()));
+    }),
+  close: () => Promise.resolve(),
+};
