@@ -10,6 +10,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/pack": [],
   "lib/acme": ["lib/base"],
   "lib/http": ["lib/base"],
+  "lib/log-file": ["lib/base"],
   "lib/grpc": ["lib/http", "lib/base"],
   "lib/linux": ["lib/base"],
   "lib/netlink": ["lib/linux", "lib/base"],
@@ -27,15 +28,16 @@ const layers: Record<string, readonly string[]> = {
   "api/cel": ["api", "lib/base"],
   "api/crd": ["api/cel", "api", "lib/base"],
   "api/policies": ["api/cel", "api", "lib/base"],
-  "api/routing": ["api", "lib/base"],
   "api/client": ["api", "lib/base"],
+  "api/routing": ["api/client", "api/cel", "api", "lib/base"],
 
   "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/base"],
   apiserver: [
     ...["apiserver/encryption", "api/crd", "api/policies", "api/routing", "api/cel", "api", "store/mvcc", "lib/base"],
+    "lib/log-file",
   ],
 
-  "control/controllers": ["api/client", "api/crd", "api/policies", "api/routing", "api", "lib/base"],
+  "control/controllers": ["api/client", "api/crd", "api/policies", "api/routing", "api", "lib/acme", "lib/base"],
   "control/scheduler": ["api/client", "api/cel", "api", "lib/base"],
 
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],

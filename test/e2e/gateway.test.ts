@@ -1,6 +1,7 @@
 /** From outside to a pod through a Gateway. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { request as httpRequest } from "node:http";
+import { connect } from "node:tls";
 import { Segment } from "../../src/lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
@@ -67,6 +68,35 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
       return (await cluster.must(["get", "httproute", "lost", "-o", reason])) || undefined;
     });
     expect(found).toBe("NoMatchingParent");
+    const events = [
+      "get",
+      "events",
+      "--field-selector",
+      "involvedObject.name=lost",
+      "-o",
+      "jsonpath={.items[*].reason}",
+    ];
+    expect(await eventually("an Event", async () => (await cluster.must(events)) || undefined)).toBe(
+      "NoMatchingParent",
+    );
+  }, 60_000);
+
+  test("a listener for HTTPS that names no certificate gets one of the cluster", async () => {
+    const patch = { spec: { listeners: [{ name: "https", port: 443, protocol: "HTTPS" }] } };
+    await cluster.must(["patch", "gateway", "public", "--type=merge", "-p", JSON.stringify(patch)]);
+    const secret = ["get", "secret", "-n", "kube-system", "kubun-ingress-ca", "--ignore-not-found"];
+    const ca = await eventually("the authority", async () => {
+      return atob(await cluster.must([...secret, "-o", "jsonpath={.data.tls\\.crt}"])) || undefined;
+    });
+    const isTrusted = () =>
+      new Promise<boolean>((resolve) => {
+        const socket = connect({ host: "127.0.0.1", port: 443, servername: "shop.example.com", ca }, () => {
+          resolve(socket.authorized);
+          socket.destroy();
+        });
+        socket.on("error", () => resolve(false));
+      });
+    await eventually("a trusted certificate", isTrusted);
   }, 60_000);
 });
 

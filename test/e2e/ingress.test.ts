@@ -1,7 +1,7 @@
 /** From outside to a pod by the name of a host. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { request as httpRequest } from "node:http";
-import { writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type PeerCertificate } from "node:tls";
 import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
@@ -44,9 +44,11 @@ async function certificateFor(servername: string): Promise<PeerCertificate> {
 
 describe.skipIf(obstacle !== undefined)("Ingress", () => {
   let cluster: Cluster;
+  let accessLog: string;
 
   beforeAll(async () => {
-    cluster = new Cluster();
+    accessLog = join(testFolder(), "access.log");
+    cluster = new Cluster(["--access-log-path", accessLog]);
     await cluster.start();
     await buildSelf(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
@@ -70,8 +72,18 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     expect([unknownPath.status, unknownPath.body.includes("shop.test/other")]).toEqual([404, true]);
     const unknownHost = await get("<b>.test", "/").catch(() => undefined);
     expect(unknownHost?.status).toBe(400);
-    expect((await get("none.test", "/")).body).toContain("no rule for the host none.test");
+    expect((await get("none.test", "/")).body).toContain("no rule for the host none.test (path /)");
   });
+
+  test("requests are in the access log and in the metrics of the node", async () => {
+    const served = '"status":200';
+    const lines = () => (existsSync(accessLog) ? readFileSync(accessLog, "utf8").split("\n").slice(0, -1) : []);
+    const line = await eventually("a line", async () => lines().find((each) => each.includes(served)));
+    expect(JSON.parse(line)).toMatchObject({ host: "shop.test", path: "/", route: "Ingress default/web" });
+    const node = await cluster.must(["get", "nodes", "-o", "jsonpath={.items[0].metadata.name}"]);
+    const metrics = await cluster.must(["get", "--raw", `/api/v1/nodes/${node}/proxy/metrics`]);
+    expect(metrics).toContain('kubun_ingress_requests_total{kind="Ingress",namespace="default",name="web",code="200"}');
+  }, 30_000);
 
   test("a host belongs to the namespace that has named it first", async () => {
     await cluster.must(["create", "namespace", "rival"]);

@@ -1,8 +1,12 @@
 /** Which Secrets have the certificates of an Ingress. Pure. */
 import type { Ingress } from "../types/networking.v1.ts";
 
-/** For a host that no `tls` entry names. */
-export const secretForHost = (host: string): string => `${host}-kubun-tls`;
+/** The end of the names of Secrets that the cluster fills with certificates without being asked. */
+export const automaticSuffix = "-kubun-tls";
+
+/** For a host without a certificate of its user. */
+export const secretForHost = (host: string): string =>
+  `${host.startsWith("*.") ? `${host.slice(2)}-wildcard` : host}${automaticSuffix}`;
 
 export interface SecretForHosts {
   readonly hosts: readonly string[];

@@ -1,9 +1,9 @@
 export { secretsOf } from "./certificates.ts";
 export {
+  challengeAnnotation,
   ingressController,
   keyOfOwner,
   ownClassName,
-  planIngresses,
   servedIngresses,
   thumbprintAnnotation,
 } from "./ingress.ts";
@@ -13,9 +13,13 @@ export {
   gatewayController,
   type GatewayObjects,
   isCertificateOf,
+  isProblem,
   isServedGateway,
 } from "./gateway/facts.ts";
-export { type GatewayPlan, planGateways } from "./gateway/plan.ts";
+export type { GatewayPlan } from "./gateway/plan.ts";
 export { ownEndpoints, ownService, ownServiceOf } from "./gateway/own-address.ts";
+export { TooMuchWorkError } from "./pattern.ts";
+export type { RoutingPlan } from "./plan.ts";
 export type * from "./route.ts";
+export { type RoutingInformers, RoutingSource } from "./source.ts";
 export { type RoutedRequest, RouteTable, wildcardOf } from "./table.ts";

@@ -5,9 +5,11 @@
  * so a tenant cannot take the requests of another one. The same holds for a path that two Ingresses name.
  */
 import type { HTTPIngressPath, Ingress, IngressBackend, IngressClass } from "../types/networking.v1.ts";
+import { byAge } from "./age.ts";
+import { bodyLimitOf } from "./body-limit.ts";
 import { secretsOf } from "./certificates.ts";
 import { parseDuration } from "../../lib/base/index.ts";
-import type { PathMatch, Route, RouteBackend, RouteCertificate, RouteProblem, Routes } from "./route.ts";
+import type { HostOwner, PathMatch, Route, RouteBackend, RouteCertificate, RouteProblem, Routes } from "./route.ts";
 
 /** `spec.controller` of the IngressClasses that kubun serves. */
 export const ingressController = "kubun.dev/ingress";
@@ -15,6 +17,8 @@ export const ingressController = "kubun.dev/ingress";
 export const ownClassName = "kubun";
 /** At that class: what proves to an ACME server that a node belongs to the cluster's account. */
 export const thumbprintAnnotation = "kubun.dev/acme-thumbprint";
+/** At that class, while an ACME server validates a host by TLS-ALPN-01: `HOST=TOKEN`. */
+export const challengeAnnotation = "kubun.dev/acme-tls-challenge";
 const classAnnotation = "kubernetes.io/ingress.class";
 const redirectAnnotations = ["kubun.dev/ssl-redirect", "nginx.ingress.kubernetes.io/ssl-redirect"] as const;
 
@@ -38,21 +42,21 @@ export const keyOfOwner = (owner: string): string => owner.slice(owner.indexOf("
 const timeoutAnnotation = "kubun.dev/timeout";
 const rewriteAnnotation = "kubun.dev/rewrite-prefix";
 
-/** `ingresses`: those that kubun serves. */
-export function planIngresses(ingresses: readonly Ingress[]): Routes {
+/** `ingresses`: those that kubun serves. `taken`: hosts that Gateways have. */
+export function planIngresses(ingresses: readonly Ingress[], taken?: ReadonlyMap<string, HostOwner>): Routes {
   const routes = new Map<string, Route>();
   const problems: RouteProblem[] = [];
   const certificates: RouteCertificate[] = [];
-  const namespaces = new Map<string, string>();
+  const owners = new Map(taken);
   for (const ingress of ingresses.toSorted(byAge)) {
-    const { namespace = "", name = "" } = ingress.metadata;
+    const { namespace = "", name = "", creationTimestamp: since = "" } = ingress.metadata;
     const key = `${namespace}/${name}`;
     const owner = `Ingress ${key}`;
     const report = (reason: RouteProblem["reason"], message: string) => problems.push({ key, reason, message });
     const owns = (host: string): boolean => {
-      const holder = namespaces.get(host) ?? namespace;
-      if (host !== "") namespaces.set(host, holder);
-      return holder === namespace;
+      const holder = owners.get(host) ?? { namespace, since };
+      if (host !== "") owners.set(host, holder);
+      return holder.namespace === namespace;
     };
     const refused = new Set<string>();
     const rules = rulesOf(ingress);
@@ -65,7 +69,7 @@ export function planIngresses(ingresses: readonly Ingress[]): Routes {
     for (const { host, path, backend } of rules) {
       if (!owns(host)) {
         if (!refused.has(host))
-          report("HostConflict", `the host ${host} belongs to the namespace ${namespaces.get(host)}`);
+          report("HostConflict", `the host ${host} belongs to the namespace ${owners.get(host)!.namespace}`);
         refused.add(host);
         continue;
       }
@@ -84,21 +88,23 @@ export function planIngresses(ingresses: readonly Ingress[]): Routes {
       }
     }
   }
-  return { routes: [...routes.values()], certificates, problems, namespaces };
+  return { routes: [...routes.values()], certificates, problems, owners };
 }
 
 /** What annotations say about all rules of the Ingress. */
 function changesOf(
   { metadata: { annotations = {} } }: Ingress,
   report: (message: string) => void,
-): Pick<Route, "filters" | "timeoutMs"> {
+): Pick<Route, "filters" | "timeoutMs" | "bodyBytesMax"> {
   const { [timeoutAnnotation]: timeout, [rewriteAnnotation]: prefix } = annotations;
   const timeoutMs = parseDuration(timeout ?? "");
   const isTimeout = timeoutMs !== undefined && timeoutMs > 0;
   const isPrefix = prefix !== undefined && /^\/[!-~]*$/.test(prefix) && !/[?#]/.test(prefix);
   if (timeout !== undefined && !isTimeout) report(`${timeoutAnnotation} is not a duration like 30s: ${timeout}`);
   if (prefix !== undefined && !isPrefix) report(`${rewriteAnnotation} is not a path: ${prefix}`);
+  const bodyBytesMax = bodyLimitOf(annotations, report);
   return {
+    ...(bodyBytesMax === undefined ? {} : { bodyBytesMax }),
     ...(isTimeout ? { timeoutMs } : {}),
     ...(isPrefix ? { filters: { rewrite: { path: { type: "prefix", value: prefix } } } } : {}),
   };
@@ -133,10 +139,4 @@ function pathOf({ path = "/", pathType }: HTTPIngressPath): PathMatch {
 function backendOf(namespace: string, { service }: IngressBackend): RouteBackend | undefined {
   const port = service?.port?.number ?? service?.port?.name;
   return service === undefined || port === undefined ? undefined : { namespace, service: service.name, port };
-}
-
-function byAge(a: Ingress, b: Ingress): number {
-  const of = ({ metadata }: Ingress): string =>
-    JSON.stringify([metadata.creationTimestamp ?? "", metadata.namespace, metadata.name]);
-  return of(a) < of(b) ? -1 : 1;
 }

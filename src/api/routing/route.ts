@@ -1,4 +1,5 @@
 import type { SecretForHosts } from "./certificates.ts";
+import type { Pattern } from "./pattern.ts";
 
 /** What an HTTP proxy does with a request, whichever object says so. */
 export interface Route {
@@ -16,20 +17,23 @@ export interface Route {
   readonly filters?: RouteFilters | undefined;
   /** From the last byte of a request to the head of the response. */
   readonly timeoutMs?: number | undefined;
+  /** A request with a larger body is refused. */
+  readonly bodyBytesMax?: number | undefined;
   /** Requests without TLS are sent to the same address with TLS. */
   readonly needsTls: boolean;
 }
 
-export interface PathMatch {
-  /** `prefix` compares whole elements: `/a` matches `/a/b` and not `/ab`. */
-  readonly type: "exact" | "prefix";
-  readonly value: string;
-}
+export type PathMatch =
+  /** `prefix` compares whole elements: `/a` matches `/a/b` and not `/ab`. `suffix` is for a gRPC method of any service. */
+  | { readonly type: "exact" | "prefix" | "suffix"; readonly value: string }
+  | { readonly type: "pattern"; readonly value: string; readonly pattern: Pattern };
 
 /** A header, with its name in lower case, or a parameter of the query. */
 export interface ValueMatch {
   readonly name: string;
   readonly value: string;
+  /** Set if `value` is a regular expression. */
+  readonly pattern?: Pattern;
 }
 
 export interface RouteBackend {
@@ -107,6 +111,12 @@ export interface Routes {
   readonly routes: readonly Route[];
   readonly certificates: readonly RouteCertificate[];
   readonly problems: readonly RouteProblem[];
-  /** Namespaces, by the host that they own. */
-  readonly namespaces: ReadonlyMap<string, string>;
+  /** By host. */
+  readonly owners: ReadonlyMap<string, HostOwner>;
+}
+
+export interface HostOwner {
+  readonly namespace: string;
+  /** When the oldest object with the host was created. RFC 3339. */
+  readonly since: string;
 }

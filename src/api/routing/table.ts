@@ -1,4 +1,5 @@
 /** Finds the route of a request. Pure. */
+import type { Work } from "./pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "./route.ts";
 
 /** What routes see of a request. */
@@ -31,12 +32,14 @@ export class RouteTable {
     this.#hasDeepWildcards = [...this.#hosts.keys()].some((host) => host.startsWith("**"));
   }
 
+  /** Throws TooMuchWorkError. */
   find(request: RoutedRequest): Route | undefined {
+    const work = { done: 0 };
     for (const name of this.#namesOf(request.host)) {
-      const route = this.#hosts.get(name)?.find((each) => matches(each, request));
+      const route = this.#hosts.get(name)?.find((each) => matches(each, request, work));
       if (route !== undefined) return route;
     }
-    return this.#hosts.get("")?.find((each) => matches(each, request));
+    return this.#hosts.get("")?.find((each) => matches(each, request, work));
   }
 
   /** Whether any route names the host. */
@@ -57,12 +60,12 @@ export class RouteTable {
 export const wildcardOf = (host: string): string => `*${host.slice(Math.max(host.indexOf("."), 0))}`;
 
 /**
- * The order of the Gateway API: exact paths, longer paths, routes for one method, and then those with more headers and more
+ * The order of the Gateway API: kinds of paths, longer paths, routes for one method, and then those with more headers and more
  * parameters.
  */
 function byPrecedence(a: Route, b: Route): number {
-  if (a.path.type !== b.path.type) return a.path.type === "exact" ? -1 : 1;
   return (
+    rankOf(a.path) - rankOf(b.path) ||
     b.path.value.length - a.path.value.length ||
     Number(b.method !== undefined) - Number(a.method !== undefined) ||
     (b.headers?.length ?? 0) - (a.headers?.length ?? 0) ||
@@ -70,17 +73,29 @@ function byPrecedence(a: Route, b: Route): number {
   );
 }
 
-function matches({ path, method, headers, query }: Route, request: RoutedRequest): boolean {
+/** The Gateway API leaves the place of regular expressions open. A gRPC service comes before a method of any service. */
+function rankOf({ type, value }: PathMatch): number {
+  return type === "prefix" && value === "/" ? 4 : { exact: 0, pattern: 1, prefix: 2, suffix: 3 }[type];
+}
+
+function matches({ path, method, headers, query }: Route, request: RoutedRequest, work: Work): boolean {
   return (
-    matchesPath(path, request.path) &&
     (method === undefined || method === request.method) &&
-    (headers === undefined || headers.every((each) => valueOf(request.headers, each.name) === each.value)) &&
-    (query === undefined || matchesQuery(query, request.target))
+    matchesPath(path, request.path, work) &&
+    (headers === undefined || headers.every((each) => matchesValue(each, valueOf(request.headers, each.name), work))) &&
+    (query === undefined || matchesQuery(query, request.target, work))
   );
 }
 
-function matchesPath({ type, value }: PathMatch, path: string): boolean {
+function matchesValue({ value, pattern }: ValueMatch, found: string | undefined, work: Work): boolean {
+  return found !== undefined && (pattern === undefined ? found === value : pattern.matches(found, work));
+}
+
+function matchesPath(match: PathMatch, path: string, work: Work): boolean {
+  const { type, value } = match;
+  if (type === "pattern") return match.pattern.matches(path, work);
   if (type === "exact") return path === value;
+  if (type === "suffix") return path.endsWith(value);
   const prefix = value.endsWith("/") ? value.slice(0, -1) : value;
   return path.startsWith(prefix) && (path.length === prefix.length || path.charCodeAt(prefix.length) === slash);
 }
@@ -94,8 +109,8 @@ function valueOf(headers: RoutedRequest["headers"], wanted: string): string | un
 }
 
 /** Of a parameter that occurs several times, the first counts. */
-function matchesQuery(wanted: readonly ValueMatch[], target: string): boolean {
+function matchesQuery(wanted: readonly ValueMatch[], target: string, work: Work): boolean {
   const start = target.indexOf("?");
   const parameters = new URLSearchParams(start < 0 ? "" : target.slice(start));
-  return wanted.every(({ name, value }) => parameters.get(name) === value);
+  return wanted.every((each) => matchesValue(each, parameters.get(each.name) ?? undefined, work));
 }

@@ -37,11 +37,11 @@ export function hostCertificateIssuer({ clock }: Pick<World, "clock">): HostCert
     },
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
-    async order({ email, server: directory }, account, hosts) {
+    async order({ email, server: directory }, account, hosts, challenge) {
       const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
       const client = new AcmeClient({ directory, email, accountKey: accountOf(account), send, clock });
       const { key, request } = await createSigningRequest(hosts);
-      return issued(await client.order(hosts, request), key);
+      return issued(await client.order(hosts, request, challenge), key);
     },
   };
 }

@@ -112,6 +112,11 @@ const node = {
     default: (textOf) => dataPaths(textOf("--data-dir")).kubeconfig,
     read: (text) => resolve(text),
   },
+  accessLogPath: {
+    flag: "--access-log-path <file>",
+    description: 'log of the requests to Ingresses and Gateways; "-" is standard output (default: none)',
+    read: read.fileToWrite,
+  },
 } as const satisfies Readonly<Record<string, NodeFlag>>;
 
 const addresses = {

@@ -22,6 +22,8 @@ export interface DataPaths {
   readonly auditLog: string;
   /** For the processes of this node, see processes/api-access.ts. */
   readonly apiSocket: string;
+  /** For the metrics of the HTTP proxy. */
+  readonly ingressSocket: string;
   /** See node-file.ts. */
   readonly node: string;
 }
@@ -47,6 +49,7 @@ export function dataPaths(root: string): DataPaths {
     history: join(root, "history"),
     auditLog: join(root, "audit", "audit.log"),
     apiSocket: join(root, "api.sock"),
+    ingressSocket: join(root, "http.sock"),
     node: join(root, "node.json"),
   };
 }

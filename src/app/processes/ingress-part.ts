@@ -1,15 +1,24 @@
 /** The process of the HTTP proxy for Ingresses. */
 import { createInformerSet, GatewayInformers, resourceReferences } from "../../api/client/index.ts";
-import { sleep } from "../../lib/base/index.ts";
+import { sleep, type World } from "../../lib/base/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
-import { ClientPool, type HttpServer, listenHttp, loadTlsContext } from "../../lib/http/index.ts";
-import { createAuthority, issueCertificate } from "../../lib/pki/index.ts";
-import { type GatewayPort, HostCertificates, IngressProxy } from "../../node/ingress/index.ts";
+import { ClientLimits, ClientPool, type HttpServer, listenHttp, loadTlsContext } from "../../lib/http/index.ts";
+import { LogFile, standardOutput } from "../../lib/log-file/edge/index.ts";
+import { createAuthority, createChallengeCertificate, issueCertificate } from "../../lib/pki/index.ts";
+import {
+  AccessLog,
+  followTlsChallenge,
+  type GatewayPort,
+  HostCertificates,
+  IngressProxy,
+} from "../../node/ingress/index.ts";
 import { portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
+import { dataPaths } from "../config/paths.ts";
 import { RunningParts } from "../running-parts.ts";
 import { superviseProcess } from "../supervision/supervisor.ts";
 import { type ApiAccess, connectToApi } from "./api-access.ts";
+import { serveIngressMetrics } from "./ingress-metrics.ts";
 import { OpenPorts } from "./open-ports.ts";
 import type { PartProgram } from "./part-program.ts";
 
@@ -37,26 +46,38 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
   const world = createSystemWorld({ level: config.logLevel });
   superviseProcess(world);
   const informers = createInformerSet({ client: connectToApi(proxy, "ingress"), world });
-  const certificates = new HostCertificates({ world, client: connectToApi(node, "ingress"), load: loadTlsContext });
-  const upstream = new ClientPool();
+  const classes = informers.informer(resourceReferences.ingressClasses);
   const gateways = new GatewayInformers(informers);
-  const tls = { ...(await ownCertificate(world.clock.now())), find: (name: string) => certificates.find(name) };
+  const certificates = new HostCertificates({ world, client: connectToApi(node, "ingress"), load: loadTlsContext });
+  const findChallenge = followTlsChallenge({
+    ...{ log: world.log, classes },
+    async certify(host, keyAuthorization) {
+      const { certificate, key } = await createChallengeCertificate({
+        host,
+        keyAuthorization,
+        nowMs: world.clock.now(),
+      });
+      return loadTlsContext({ cert: certificate, key });
+    },
+  });
+  const [upstream, limits, accessLog] = [new ClientPool(), new ClientLimits(), openAccessLog(world, config)];
+  const tls = { ...(await ownCertificate(world.clock.now())), findChallenge };
   const open = (localPort: number, { port, isSecure }: GatewayPort): HttpServer =>
     listenHttp({
-      ...{ hostname: config.bind, port: localPort },
-      ...(isSecure ? { tls } : {}),
+      ...{ hostname: config.bind, port: localPort, limits },
+      ...(isSecure ? { tls: { ...tls, find: (name: string) => certificates.find(name, localPort) } } : {}),
       onRequest: (client) => ingress.onRequest({ ...client, port, localPort }),
     });
   const ports = new OpenPorts(world, { open, close: (server) => server.close(closeMsMax) });
   const ingress = new IngressProxy({
-    ...{ world, upstream, nodeName: config.nodeName },
+    ...{ world, upstream, classes, gateways, nodeName: config.nodeName },
     ingresses: informers.informer(resourceReferences.ingresses),
-    classes: informers.informer(resourceReferences.ingressClasses),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
-    ...{ gateways, ports: [config.httpPort, config.httpsPort], userOfPort: (port) => portUser(config, port) },
+    ...{ ports: [config.httpPort, config.httpsPort], userOfPort: (port) => portUser(config, port) },
     onCertificates: (wanted) => certificates.follow(wanted),
     onPorts: (wanted) => ports.follow(wanted),
+    onRecord: accessLog && ((record) => accessLog.add(record)),
   });
   // Without the definitions of the Gateway API, there is nothing to wait for.
   await Promise.race([gateways.synced(), sleep(world.clock, gatewaysMsMax)]);
@@ -65,14 +86,25 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
     open(config.httpPort, { port: config.httpPort, isSecure: false }),
     open(config.httpsPort, { port: config.httpsPort, isSecure: true }),
   ];
+  const metrics = serveIngressMetrics(dataPaths(config.dataDirectory).ingressSocket, () =>
+    ingress.metrics.format(limits.usage),
+  );
   parts.add("ingress", async () => {
-    await Promise.all([...servers.map((server) => server.close(closeMsMax)), ports.close()]);
     ingress.stop();
+    await Promise.all([...servers.map((server) => server.close(closeMsMax)), ports.close(), metrics.stop()]);
     certificates.stop();
     informers.stop();
     upstream.close();
+    await accessLog?.close();
   });
   return `ports ${config.httpPort} and ${config.httpsPort}`;
+}
+
+/** The file is opened by the first write, so a path that cannot be written stops no request. */
+function openAccessLog(world: World, { accessLogPath: path }: NodeConfig): AccessLog | undefined {
+  if (path === undefined) return undefined;
+  const rotation = { bytesMax: 100 * 1024 * 1024, backupsMax: 4, ageMaxMs: 0, compresses: false };
+  return new AccessLog(world, path === "-" ? standardOutput : new LogFile({ path, ...rotation, log: world.log }));
 }
 
 /** For hosts without a certificate. Browsers warn of it. */

@@ -17,6 +17,7 @@ import { RunningParts } from "../running-parts.ts";
 import { superviseProcess } from "../supervision/supervisor.ts";
 import { kubernetesVersion } from "../version.ts";
 import { type ApiAccess, connectToApi } from "./api-access.ts";
+import { readIngressMetrics } from "./ingress-metrics.ts";
 import type { PartProgram } from "./part-program.ts";
 
 export interface RuntimeSetup {
@@ -140,6 +141,7 @@ async function startKubelet(
     version: kubernetesVersion,
     port: config.kubeletPort,
     leaseDurationSeconds,
+    moreMetrics: () => readIngressMetrics(paths.ingressSocket),
     ...(admitToNetwork ? { admitToNetwork } : {}),
   });
   const server = await serveKubelet({

@@ -94,7 +94,7 @@ async function order(given: Parameters<typeof acmeServer>[0] = {}) {
     send,
     clock: impatient,
   });
-  const result = client.order(["a.test"], Uint8Array.of(1));
+  const result = client.order(["a.test"], Uint8Array.of(1), { type: "http-01" });
   await result.catch(() => undefined);
   return { result, requests };
 }

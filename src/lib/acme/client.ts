@@ -34,6 +34,13 @@ export interface AccountKey {
   readonly d?: string;
 }
 
+/** How the server validates a host. */
+export type Challenge =
+  /** It asks for `challengePath` at port 80. */
+  | { readonly type: "http-01" }
+  /** It makes a TLS handshake at port 443 (RFC 8737). `prepare` resolves when that would succeed. */
+  | { readonly type: "tls-alpn-01"; readonly prepare: (host: string, token: string) => Promise<void> };
+
 /** Where servers ask for the answer to a challenge, followed by the token. */
 export const challengePath = "/.well-known/acme-challenge/";
 
@@ -84,7 +91,12 @@ interface Order {
 interface Authorization {
   readonly status: Status;
   readonly identifier: { readonly value: string };
-  readonly challenges: readonly { readonly type: string; readonly url: string; readonly error?: Problem }[];
+  readonly challenges: readonly {
+    readonly type: string;
+    readonly url: string;
+    readonly token: string;
+    readonly error?: Problem;
+  }[];
 }
 
 export class AcmeClient {
@@ -99,12 +111,12 @@ export class AcmeClient {
   }
 
   /** `request`: PKCS #10, DER. Resolves with the certificate and its chain, PEM. Rejects with an AcmeError. */
-  async order(hosts: readonly string[], request: Uint8Array): Promise<string> {
+  async order(hosts: readonly string[], request: Uint8Array, challenge: Challenge): Promise<string> {
     await this.#register();
     const { newOrder } = await this.#directoryOnce();
     const identifiers = hosts.map((value) => ({ type: "dns", value }));
     const created = await this.#post<Order>(newOrder, { identifiers });
-    for (const url of created.body.authorizations) await this.#authorize(url);
+    for (const url of created.body.authorizations) await this.#authorize(url, challenge);
     await this.#post<Order>(created.body.finalize, { csr: base64url(request) });
     const order = await this.#poll<Order>(created.location, ({ status }) => status === "valid" || status === "invalid");
     if (order.certificate === undefined) throw problem(order.error, "the order has failed");
@@ -119,11 +131,12 @@ export class AcmeClient {
     this.#account = location;
   }
 
-  async #authorize(url: string): Promise<void> {
+  async #authorize(url: string, chosen: Challenge): Promise<void> {
     const { body } = await this.#post<Authorization>(url, undefined);
     if (body.status === "valid") return;
-    const challenge = body.challenges.find(({ type }) => type === "http-01");
-    if (challenge === undefined) throw new AcmeError("unsupported", `${body.identifier.value} needs another challenge`);
+    const challenge = body.challenges.find(({ type }) => type === chosen.type);
+    if (challenge === undefined) throw new AcmeError("unsupported", `the server does not offer ${chosen.type}`);
+    if (chosen.type === "tls-alpn-01") await chosen.prepare(body.identifier.value, challenge.token);
     await this.#post(challenge.url, {});
     const done = await this.#poll<Authorization>(url, ({ status }) => status !== "pending" && status !== "processing");
     if (done.status === "valid") return;

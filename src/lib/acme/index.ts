@@ -2,6 +2,7 @@ export {
   type AccountKey,
   AcmeClient,
   type AcmeOptions,
+  type Challenge,
   challengePath,
   createAccountKey,
   thumbprintOf,

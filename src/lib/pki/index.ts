@@ -11,6 +11,7 @@ export {
   publicKeyOf,
   signCertificate,
 } from "./certificate.ts";
+export { createChallengeCertificate } from "./challenge-certificate.ts";
 export {
   authoritiesOf,
   authorityFiles,

@@ -20,46 +20,29 @@ export class HostCertificates<Context> {
   readonly #options: CertificateOptions<Context>;
   /** By `namespace/name` of the Secret. */
   readonly #secrets = new Map<string, Followed<Context>>();
-  /** Secrets that users have named, by host. */
-  #named: ReadonlyMap<string, string> = new Map();
-  /** For other hosts. */
-  #implicit: ReadonlyMap<string, string> = new Map();
-  /** Of Gateways. */
-  #shared: ReadonlyMap<string, string> = new Map();
+  /** By the port of the node. */
+  #ports: ReadonlyMap<number, SecretsByHost> = new Map();
 
   constructor(options: CertificateOptions<Context>) {
     this.#options = options;
   }
 
-  follow(certificates: readonly RouteCertificate[]): void {
-    const keyOf = ({ namespace, secret }: RouteCertificate): string => `${namespace}/${secret}`;
-    const wanted = new Set(certificates.map(keyOf));
-    const byHost = (chosen: readonly RouteCertificate[]): ReadonlyMap<string, string> =>
-      new Map(chosen.flatMap((each) => each.hosts.map((host) => [host, keyOf(each)] as const)));
-    const ofIngresses = certificates.filter(({ isOfGateway }) => !isOfGateway);
-    this.#named = byHost(ofIngresses.filter(({ isImplicit }) => !isImplicit));
-    this.#implicit = byHost(ofIngresses.filter(({ isImplicit }) => isImplicit));
-    // Of two Gateways, the older one has the host.
-    this.#shared = byHost(certificates.filter(({ isOfGateway }) => isOfGateway).toReversed());
+  /** `byPort`: for each port of the node, the certificates of its routes. */
+  follow(byPort: ReadonlyMap<number, readonly RouteCertificate[]>): void {
+    this.#ports = new Map([...byPort].map(([port, certificates]) => [port, secretsByHost(certificates)]));
+    const wanted = new Map([...byPort.values()].flat().map((each) => [keyOf(each), each]));
     for (const [key, { informer }] of this.#secrets) {
       if (wanted.has(key)) continue;
       informer.stop();
       this.#secrets.delete(key);
     }
-    for (const { namespace, secret } of certificates) {
-      if (!this.#secrets.has(`${namespace}/${secret}`)) this.#watch(namespace, secret);
-    }
+    for (const [key, { namespace, secret }] of wanted) if (!this.#secrets.has(key)) this.#watch(namespace, secret);
   }
 
-  /** For the name that a client has asked for. Undefined: there is no valid certificate. */
-  find(name: string): Context | undefined {
-    const host = name.toLowerCase();
-    const wildcard = wildcardOf(host);
-    const [named, shared, implicit] = [this.#named, this.#shared, this.#implicit.get(host)];
-    const ofIngress = [named.get(host), ...(implicit === undefined ? [] : [named.get(wildcard), implicit])];
-    const others = [shared.get(host), ...[wildcard, ""].flatMap((each) => [named.get(each), shared.get(each)])];
-    const secrets = [...ofIngress, ...others];
-    for (const secret of secrets) {
+  /** For the name that a client has asked for at a port of the node. Undefined: there is no valid certificate. */
+  find(name: string, port: number): Context | undefined {
+    const secrets = this.#ports.get(port);
+    for (const secret of secrets ? candidates(secrets, name.toLowerCase()) : []) {
       const context = this.#secrets.get(secret ?? "")?.context;
       if (context !== undefined) return context;
     }
@@ -67,7 +50,7 @@ export class HostCertificates<Context> {
   }
 
   stop(): void {
-    this.follow([]);
+    this.follow(new Map());
   }
 
   #watch(namespace: string, name: string): void {
@@ -93,4 +76,38 @@ export class HostCertificates<Context> {
       return undefined;
     }
   }
+}
+
+/** Keys of Secrets, by host or wildcard. The empty host stands for all. */
+interface SecretsByHost {
+  /** That Ingresses name. */
+  readonly named: ReadonlyMap<string, string>;
+  /** For the other hosts of Ingresses. */
+  readonly implicit: ReadonlyMap<string, string>;
+  readonly ofGateways: ReadonlyMap<string, string>;
+}
+
+const keyOf = ({ namespace, secret }: RouteCertificate): string => `${namespace}/${secret}`;
+
+function secretsByHost(certificates: readonly RouteCertificate[]): SecretsByHost {
+  const byHost = (chosen: readonly RouteCertificate[]): ReadonlyMap<string, string> =>
+    new Map(chosen.flatMap((each) => each.hosts.map((host) => [host, keyOf(each)] as const)));
+  const ofIngresses = certificates.filter(({ isOfGateway }) => !isOfGateway);
+  return {
+    named: byHost(ofIngresses.filter(({ isImplicit }) => !isImplicit)),
+    implicit: byHost(ofIngresses.filter(({ isImplicit }) => isImplicit)),
+    // Of two Gateways, the older one has the host.
+    ofGateways: byHost(certificates.filter(({ isOfGateway }) => isOfGateway).toReversed()),
+  };
+}
+
+/** The best one first. */
+function candidates({ named, implicit, ofGateways }: SecretsByHost, host: string): readonly (string | undefined)[] {
+  const wildcard = wildcardOf(host);
+  const ofIngress = [named.get(host), ...(implicit.has(host) ? [named.get(wildcard), implicit.get(host)] : [])];
+  return [
+    ...ofIngress,
+    ofGateways.get(host),
+    ...[wildcard, ""].flatMap((each) => [named.get(each), ofGateways.get(each)]),
+  ];
 }

@@ -14,6 +14,7 @@ import type {
   ServerStream,
 } from "../../lib/http/index.ts";
 import type { Backend } from "../proxy/index.ts";
+import { type FailureStatus, tooLarge } from "./own-answers.ts";
 
 /** Sends a request to a server. Implemented by connections that are kept; see `lib/http`. */
 export interface Upstream {
@@ -29,9 +30,10 @@ export interface ExchangeOptions {
   readonly choose: (tried: readonly Backend[]) => Backend | undefined;
   /** From the last byte of the request to the head of the response. */
   readonly timeoutMs: number;
+  readonly bodyBytesMax: number;
   readonly changeResponse: (headers: readonly Header[]) => readonly Header[];
   /** Ends the exchange with an answer of the proxy. */
-  readonly fail: (status: 502 | 503 | 504, message: string) => void;
+  readonly fail: (status: FailureStatus, message: string) => void;
   readonly onStart: (endpoint: Backend) => void;
   readonly onOver: (endpoint: Backend) => void;
   readonly onLost: (endpoint: Backend) => void;
@@ -40,6 +42,8 @@ export interface ExchangeOptions {
 const attemptsMax = 3;
 /** A longer beginning of a body cannot be sent a second time. */
 const repeatBytesMax = 64 * 1024;
+/** Between two parts of the body of a request. */
+const pauseMsMax = 60_000;
 const repeatable: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE"]);
 
 export class Exchange implements BodyEvents {
@@ -59,6 +63,8 @@ export class Exchange implements BodyEvents {
   #owedToClient = 0;
   #owedToServer = 0;
   #cancelTimer: Cancel | undefined;
+  /** When the client has last sent, or could send again. */
+  #lastDataMs = 0;
   #hasResponse = false;
   #isOver = false;
 
@@ -68,6 +74,8 @@ export class Exchange implements BodyEvents {
     this.#options = options;
     this.#attempt();
     if (!head.hasBody) this.#awaitResponse();
+    // A call of gRPC may be silent for any time.
+    else if (!options.isHttp2 && !this.#isOver) this.#awaitData(pauseMsMax);
   }
 
   // --- From the client
@@ -75,13 +83,19 @@ export class Exchange implements BodyEvents {
   onData(bytes: Uint8Array): void {
     const server = this.#server;
     if (this.#isOver || server === undefined) return this.#client.consume(bytes.length);
+    this.#lastDataMs = this.#options.world.clock.monotonicMs();
     this.#remember(bytes);
+    if (this.#sentBytes > this.#options.bodyBytesMax) {
+      this.#client.consume(bytes.length);
+      return this.#giveUp(413, tooLarge(this.#options.bodyBytesMax));
+    }
     server.write(bytes);
     if (server.isFull) this.#owedToClient += bytes.length;
     else this.#client.consume(bytes.length);
   }
 
   onEnd(trailers: readonly Header[]): void {
+    if (this.#isOver) return;
     this.#trailers = trailers;
     this.#server?.end(trailers);
     this.#awaitResponse();
@@ -125,6 +139,7 @@ export class Exchange implements BodyEvents {
         this.#client.end(trailers);
       },
       onDrained: () => {
+        this.#lastDataMs = this.#options.world.clock.monotonicMs();
         this.#client.consume(this.#owedToClient);
         this.#owedToClient = 0;
       },
@@ -152,11 +167,7 @@ export class Exchange implements BodyEvents {
       this.#options.onLost(this.#endpoint);
     }
     this.#release();
-    if (this.#hasResponse) {
-      this.#finish();
-      // The client must not take a part for the whole.
-      this.#client.abort();
-    } else if (mayRepeat && this.#sent !== undefined && this.#attempts < attemptsMax) {
+    if (mayRepeat && this.#sent !== undefined && this.#attempts < attemptsMax) {
       this.#client.consume(this.#owedToClient);
       this.#owedToClient = 0;
       this.#attempt();
@@ -170,17 +181,34 @@ export class Exchange implements BodyEvents {
     this.#sent?.push(bytes.slice());
   }
 
-  #awaitResponse(): void {
-    if (this.#isOver || this.#cancelTimer !== undefined) return;
-    this.#cancelTimer = this.#options.world.clock.after(this.#options.timeoutMs, () => {
-      this.#server?.abort();
-      this.#fail(504, "The application has not answered in time.");
+  #awaitData(waitMs: number): void {
+    const { clock } = this.#options.world;
+    this.#cancelTimer = clock.after(waitMs, () => {
+      // While the server takes no bytes, the client cannot send any.
+      const leftMs = this.#owedToClient > 0 ? pauseMsMax : this.#lastDataMs + pauseMsMax - clock.monotonicMs();
+      if (leftMs > 0) this.#awaitData(leftMs);
+      else this.#giveUp(408, "The rest of the request has not arrived in time.");
     });
   }
 
-  #fail(status: 502 | 503 | 504, message: string): void {
+  #awaitResponse(): void {
+    if (this.#isOver || this.#hasResponse) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = this.#options.world.clock.after(this.#options.timeoutMs, () =>
+      this.#giveUp(504, "The application has not answered in time."),
+    );
+  }
+
+  #giveUp(status: FailureStatus, message: string): void {
+    this.#server?.abort();
+    this.#fail(status, message);
+  }
+
+  #fail(status: FailureStatus, message: string): void {
     this.#finish();
-    this.#options.fail(status, message);
+    // The client must not take a part for the whole.
+    if (this.#hasResponse) this.#client.abort();
+    else this.#options.fail(status, message);
   }
 
   #finish(): void {

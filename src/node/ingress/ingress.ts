@@ -2,50 +2,45 @@
  * The HTTP proxy of one node: routes of all Ingresses, endpoints of their Services, and what happens to a request. The
  * tables change between two requests; exchanges that run are not affected.
  */
-import type { Ingress, IngressClass } from "../../api/types/networking.v1.ts";
-import type { Service } from "../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { GatewayInformers, Informer } from "../../api/client/index.ts";
+import type { Informer } from "../../api/client/index.ts";
 import {
-  servedIngresses,
-  ownClassName,
-  thumbprintAnnotation,
   type Mirror,
-  planGateways,
-  planIngresses,
   type Route,
   type RouteBackend,
   type RouteCertificate,
   RouteTable,
+  type RoutingInformers,
+  RoutingSource,
+  TooMuchWorkError,
 } from "../../api/routing/index.ts";
-import { challengePath } from "../../lib/acme/index.ts";
 import type { World } from "../../lib/base/index.ts";
 import type { BodyEvents, BodyWriter, Header, OnRequest, RequestHead, ServerStream } from "../../lib/http/index.ts";
 import { type Backend, endpointsOfPort, portOf, serviceNameLabel } from "../proxy/index.ts";
+import { answerChallenge } from "./acme-answers.ts";
 import { chooseEndpoint, chooseForClient } from "./choose-endpoint.ts";
 import { Exchange, type Upstream } from "./exchange.ts";
 import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
+import { IngressMetrics } from "./metrics.ts";
 import { startCopy, withCopies } from "./mirror.ts";
-import { type Answer, failure, notFound, redirectToTls } from "./own-answers.ts";
+import { type Answer, failure, notFound, redirectToTls, tooLarge } from "./own-answers.ts";
+import { RecordedStream, type Recording, type RequestRecord } from "./recorded-stream.ts";
 import { hostOf, pathOf } from "./request-target.ts";
 
-export interface IngressOptions {
+export interface IngressOptions extends RoutingInformers {
   readonly world: World;
   readonly nodeName: string;
-  readonly ingresses: Informer<Ingress>;
-  readonly classes: Informer<IngressClass>;
-  readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
-  /** Absent: only Ingresses are served. */
-  readonly gateways?: Pick<GatewayInformers, "objects" | "subscribe">;
   /** The ports for Ingresses. Gateways can use them, too. */
   readonly ports: readonly number[];
   readonly userOfPort: (port: number) => string | undefined;
   /** The ports that Gateways need besides. Called again when they change. */
   readonly onPorts: (ports: ReadonlyMap<number, GatewayPort>) => void;
   readonly upstream: Upstream;
-  /** The certificates that the routes need. Called again when they change. */
-  readonly onCertificates: (certificates: readonly RouteCertificate[]) => void;
+  /** The certificates that the routes need, by the port of the node. Called again when they change. */
+  readonly onCertificates: (certificates: ReadonlyMap<number, readonly RouteCertificate[]>) => void;
+  /** Called at the end of each request. */
+  readonly onRecord?: ((record: RequestRecord) => void) | undefined;
 }
 
 export interface GatewayPort {
@@ -81,9 +76,16 @@ const serviceIndex = "service";
 const responseMsMax = 300_000;
 /** An endpoint that has refused a connection gets requests only if there is no other. */
 const suspectMs = 10_000;
+/** Plans that take longer get only `planShare` of the time. */
+const slowPlanMs = 20;
+const planShare = 0.25;
+const planPauseMsMax = 500;
 
 export class IngressProxy {
+  readonly metrics = new IngressMetrics();
   readonly #options: IngressOptions;
+  readonly #source: RoutingSource;
+  readonly #recording: Recording;
   /** By port. */
   #tables: ReadonlyMap<number, RouteTable> = new Map();
   /** By Service and port. Emptied when a Service or a slice changes. */
@@ -94,9 +96,16 @@ export class IngressProxy {
   readonly #suspects = new Map<string, number>();
   #unsubscribe: readonly (() => void)[] = [];
   #isPlanned = false;
+  #nextPlanAtMs = 0;
 
   constructor(options: IngressOptions) {
     this.#options = options;
+    this.#source = new RoutingSource(options);
+    const onRecord = (record: RequestRecord): void => {
+      this.metrics.add(record);
+      options.onRecord?.(record);
+    };
+    this.#recording = { clock: options.world.clock, onRecord };
     options.endpointSlices.addIndex(serviceIndex, ({ metadata: { namespace, labels } }) => {
       const name = labels?.[serviceNameLabel];
       return name === undefined ? [] : [`${namespace}/${name}`];
@@ -105,87 +114,97 @@ export class IngressProxy {
 
   /** Resolves when all routes and endpoints are known. */
   async start(): Promise<void> {
-    const { ingresses, classes, services, endpointSlices, gateways } = this.#options;
+    const { services, endpointSlices } = this.#options;
     const forget = (): void => this.#endpoints.clear();
-    const planGatewaysSoon = (): void => (gateways?.objects === undefined ? undefined : this.#planSoon());
+    await Promise.all([this.#source.synced, endpointSlices.synced]);
     this.#unsubscribe = [
-      ingresses.subscribe(() => this.#planSoon()),
-      classes.subscribe(() => this.#planSoon()),
+      this.#source.subscribe(() => this.#planSoon()),
       services.subscribe(forget),
-      services.subscribe(planGatewaysSoon),
-      ...(gateways ? [gateways.subscribe(planGatewaysSoon)] : []),
       endpointSlices.subscribe(forget),
     ];
-    await Promise.all([ingresses, classes, services, endpointSlices].map(({ synced }) => synced));
     this.#plan();
   }
 
   stop(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    this.#unsubscribe = [];
   }
 
-  /** Many changes arrive in one turn of the event loop. */
+  /** Many changes arrive in one turn of the event loop. While they keep coming, plans take a part of the time only. */
   #planSoon(): void {
-    if (!this.#options.ingresses.hasSynced || !this.#options.classes.hasSynced || this.#isPlanned) return;
+    if (this.#isPlanned) return;
     this.#isPlanned = true;
-    queueMicrotask(() => this.#plan());
+    const { clock } = this.#options.world;
+    const waitMs = this.#nextPlanAtMs - clock.monotonicMs();
+    if (waitMs > 0) clock.after(waitMs, () => this.#plan());
+    else queueMicrotask(() => this.#plan());
   }
 
   #plan(): void {
     this.#isPlanned = false;
-    const { ingresses, classes, services, gateways, ports, userOfPort, onCertificates, onPorts } = this.#options;
-    const served = servedIngresses(ingresses, classes);
-    const { routes, certificates, namespaces } = planIngresses(served);
-    const objects = gateways?.objects;
-    const plan =
-      objects &&
-      planGateways({
-        ...{ ...objects, services, userOfPort },
-        ownerOfHost: (host) => namespaces.get(host),
-        // Certificates are looked at when they are used.
-        problemOfSecret: () => undefined,
-      });
-    const others = new Map([...(plan?.ports ?? [])].filter(([port]) => !ports.includes(port)));
-    this.#tables = new Map([
-      ...ports.map((port) => [port, new RouteTable([...routes, ...(plan?.ports.get(port)?.routes ?? [])])] as const),
-      ...[...others].map(([port, each]) => [port, new RouteTable(each.routes)] as const),
-    ]);
-    onCertificates([...certificates, ...(plan?.certificates ?? [])]);
-    onPorts(others);
+    const { world, ports, userOfPort, onCertificates, onPorts } = this.#options;
+    if (this.#unsubscribe.length === 0) return;
+    const startMs = world.clock.monotonicMs();
+    // Certificates are looked at when they are used.
+    const { ingresses, gateways } = this.#source.plan({ userOfPort });
+    const ofGateways = gateways?.ports ?? new Map<number, never>();
+    const all = [...new Set([...ports, ...ofGateways.keys()])].map((port) => {
+      const parts = [ports.includes(port) ? ingresses : undefined, ofGateways.get(port)];
+      const routes = parts.flatMap((part) => part?.routes ?? []);
+      return { port, routes, certificates: parts.flatMap((part) => part?.certificates ?? []) };
+    });
+    this.#tables = new Map(all.map(({ port, routes }) => [port, new RouteTable(routes)]));
+    this.metrics.keep(new Set(all.flatMap(({ routes }) => routes.map(({ owner }) => owner))));
+    onCertificates(new Map(all.map(({ port, certificates }) => [port, certificates])));
+    onPorts(new Map([...ofGateways].filter(([port]) => !ports.includes(port))));
+    const tookMs = world.clock.monotonicMs() - startMs;
+    this.#nextPlanAtMs = tookMs < slowPlanMs ? 0 : startMs + Math.min(tookMs / planShare, planPauseMsMax);
   }
 
   onRequest(client: Client): OnRequest {
-    return (head, stream) => this.#onRequest(client, head, stream);
+    return (head, stream) => {
+      const recorded = new RecordedStream(head, client.address, stream, this.#recording);
+      recorded.handler = this.#onRequest(client, head, recorded);
+      return recorded;
+    };
   }
 
-  #onRequest(client: Client, head: RequestHead, stream: ServerStream): BodyEvents {
-    const host = hostOf(head.authority);
-    const path = pathOf(head.target);
-    if (path === undefined) return answer(stream, failure(head, 400, "The path has an invalid escape."));
-    const table = this.#tables.get(client.localPort ?? client.port);
-    const route = table?.find({ ...head, host, path });
-    const proof = route?.path.type === "exact" ? undefined : this.#proofFor(path);
-    if (proof !== undefined) return answer(stream, proof);
-    if (route === undefined) {
-      return answer(stream, notFound(head, { host, path, isKnownHost: table?.knows(host) ?? false }));
-    }
+  #onRequest(client: Client, head: RequestHead, stream: RecordedStream): BodyEvents {
+    const found = this.#find(client, head);
+    if ("status" in found) return answer(stream, found);
+    const { route, path } = found;
+    stream.owner = route.owner;
     if (route.needsTls && !client.isSecure) return answer(stream, redirectToTls(head));
     const to = route.filters?.redirect;
     if (to !== undefined) return answer(stream, redirect(head, route, to, { path, ...client }));
-    return this.#forward(client, { route, path }, head, stream);
+    const { bodyBytesMax } = route;
+    if (bodyBytesMax !== undefined && announcedBytes(head) > bodyBytesMax) {
+      return answer(stream, failure(head, 413, tooLarge(bodyBytesMax)));
+    }
+    return this.#forward(client, found, head, stream);
   }
 
-  /** The answer to an ACME server. Other programs that order certificates have a route for the exact path. */
-  #proofFor(path: string): Answer | undefined {
-    const token = path.startsWith(challengePath) ? path.slice(challengePath.length) : "";
-    const thumbprint = this.#options.classes.get(ownClassName)?.metadata.annotations?.[thumbprintAnnotation];
-    if (thumbprint === undefined || !/^[\w-]+$/.test(token)) return undefined;
-    return { status: 200, headers: [["content-type", "text/plain"]], body: `${token}.${thumbprint}` };
+  /** The route of the request, or what the proxy answers without one. */
+  #find(client: Client, head: RequestHead): Found | Answer {
+    const host = hostOf(head.authority);
+    const path = pathOf(head.target);
+    if (path === undefined) return failure(head, 400, "The path has an invalid escape.");
+    const table = this.#tables.get(client.localPort ?? client.port);
+    try {
+      const route = table?.find({ method: head.method, target: head.target, headers: head.headers, host, path });
+      // Other programs that order certificates have a route for the exact path.
+      const proof = route?.path.type === "exact" ? undefined : answerChallenge(path, this.#options.classes);
+      if (proof !== undefined) return proof;
+      return route ? { route, path } : notFound(head, { host, path, isKnownHost: table?.knows(host) ?? false });
+    } catch (error) {
+      if (!(error instanceof TooMuchWorkError)) throw error;
+      return failure(head, 400, "The path or a header is too long for the regular expressions of the routes.");
+    }
   }
 
-  #forward(client: Client, { route, path }: Found, received: RequestHead, stream: ServerStream): BodyEvents {
+  #forward(client: Client, { route, path }: Found, received: RequestHead, stream: RecordedStream): BodyEvents {
     const { world, upstream } = this.#options;
-    const { backends, filters, timeoutMs = responseMsMax } = route;
+    const { backends, filters, timeoutMs = responseMsMax, bodyBytesMax = Infinity } = route;
     const backend = chooseBackend(backends, () => world.random.float());
     if (backend === undefined || backend.isInvalid)
       return answer(stream, failure(received, 500, "The route has no valid backend."));
@@ -194,12 +213,19 @@ export class IngressProxy {
     const head = { ...common, headers: changeHeaders(common.headers, backend.requestHeaders) };
     const { isHttp2 } = this.#endpointsOf(backend);
     const exchange = new Exchange(head, stream, {
-      ...{ world, upstream, isHttp2, timeoutMs },
+      world,
+      upstream,
+      isHttp2,
+      timeoutMs,
+      bodyBytesMax,
       choose: (tried) => this.#choose(backend, client, tried),
       changeResponse: (headers) =>
         changeHeaders(changeHeaders(headers, backend.responseHeaders), filters?.responseHeaders),
       fail: (status, message) => void answer(stream, failure(received, status, message)),
-      onStart: (endpoint) => this.#count(endpoint, 1),
+      onStart: (endpoint) => {
+        stream.endpoint = endpoint;
+        this.#count(endpoint, 1);
+      },
       onOver: (endpoint) => this.#count(endpoint, -1),
       onLost: (endpoint) => void this.#suspects.set(keyOf(endpoint), world.clock.monotonicMs() + suspectMs),
     });
@@ -260,6 +286,10 @@ export class IngressProxy {
 }
 
 const keyOf = ({ address, port }: Backend): string => `${address}:${port}`;
+
+/** 0 if the request does not say how long its body is. */
+const announcedBytes = ({ headers }: RequestHead): number =>
+  Number(headers.find(([name]) => name === "content-length")?.[1] ?? 0);
 
 /** What clients send under these names could be forged. */
 const ofProxy: ReadonlySet<string> = new Set([

@@ -13,8 +13,8 @@ export function redirectToTls({ authority, target }: RequestHead): Answer {
 }
 
 export function notFound(head: RequestHead, { host, path, isKnownHost }: NotFound): Answer {
-  const what = isKnownHost ? `no rule for the path ${path}` : `no rule for the host ${host}`;
-  return page(head, 404, "Nothing here", `The Ingresses of this cluster have ${what}.`, `${host}${path}`);
+  const what = isKnownHost ? `the path ${path} of the host ${host}` : `the host ${host} (path ${path})`;
+  return page(head, 404, "Nothing here", `This cluster has no rule for ${what}.`, `${host}${path}`);
 }
 
 export interface NotFound {
@@ -23,11 +23,16 @@ export interface NotFound {
   readonly isKnownHost: boolean;
 }
 
+export const tooLarge = (bytesMax: number): string => `The body of a request may have ${bytesMax} bytes.`;
+
 const titles = {
-  ...{ 400: "Bad request", 500: "Not configured", 502: "No answer", 503: "Not available", 504: "No answer in time" },
+  ...{ 400: "Bad request", 408: "Too slow", 413: "Too large" },
+  ...{ 500: "Not configured", 502: "No answer", 503: "Not available", 504: "No answer in time" },
 };
 
-export function failure(head: RequestHead, status: keyof typeof titles, message: string): Answer {
+export type FailureStatus = keyof typeof titles;
+
+export function failure(head: RequestHead, status: FailureStatus, message: string): Answer {
   return page(head, status, titles[status], message, head.authority);
 }
 

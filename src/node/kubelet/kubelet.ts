@@ -73,6 +73,8 @@ export interface KubeletOptions {
   readonly port: number;
   /** Default: at once. */
   readonly admitToNetwork?: AdmitToNetwork;
+  /** Of other parts of the node, for `/metrics`. In Prometheus' text format. */
+  readonly moreMetrics?: () => Promise<string>;
   /** Drivers of devices register here. Default: `<directory>/plugins_registry`. */
   readonly pluginDirectory?: string;
   /** Calls drivers. Default: gRPC over their sockets. */
@@ -181,7 +183,12 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       removeLocalVolume: (handle) => parts.claims.remove(handle),
       reports: createReports({
         ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
-        ...{ probes: parts.probeCounts, machine: parts.machine, claimsOf: parts.claimsOf },
+        ...{
+          probes: parts.probeCounts,
+          machine: parts.machine,
+          claimsOf: parts.claimsOf,
+          moreMetrics: options.moreMetrics,
+        },
         pods: () => pods.list(),
       }),
       configuration: () => configurationOf({ ...options, podPidsLimit: parts.podPidsLimit() }),

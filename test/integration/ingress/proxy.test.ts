@@ -227,6 +227,45 @@ describe("HTTP/2", () => {
   });
 });
 
+describe("a limit for bodies", () => {
+  beforeAll(() => {
+    const server = Bun.serve({
+      hostname: address,
+      port: 0,
+      fetch: (request) =>
+        request.text().then(
+          (text) => new Response(text),
+          () => new Response(),
+        ),
+    });
+    servers.push({ close: () => server.stop(true) });
+    serve("limited", [server.port!], { annotations: { "kubun.dev/max-body-size": "1Ki" } });
+  });
+
+  /** Resolves with the status. */
+  async function post(framing: string, body: string): Promise<string> {
+    const socket = connect(front.port, address);
+    socket.write(`POST /limited HTTP/1.1\r\nhost: a\r\nconnection: close\r\n${framing}\r\n\r\n${body}`);
+    let text = "";
+    for await (const chunk of socket) text += String(chunk);
+    return text.split(" ")[1]!;
+  }
+
+  test("holds whether or not the request names its length, and the metrics count each answer", async () => {
+    const chunked = (size: number) =>
+      post("transfer-encoding: chunked", `${size.toString(16)}\r\n${"x".repeat(size)}\r\n0\r\n\r\n`);
+    expect(await post("content-length: 1024", "x".repeat(1024))).toBe("200");
+    expect(await post("content-length: 1025", "")).toBe("413");
+    expect([await chunked(1024), await chunked(1025)]).toEqual(["200", "413"]);
+    const text = () => ingress.metrics.format({ connections: 0, unsentBytes: 0, terminated: 0 });
+    const labels = 'kind="Ingress",namespace="default",name="limited"';
+    expect(text()).toContain(`kubun_ingress_requests_total{${labels},code="200"} 2\n`);
+    expect(text()).toContain(`kubun_ingress_requests_total{${labels},code="413"} 2\n`);
+    expect(text()).toContain(`kubun_ingress_request_duration_seconds_bucket{${labels},le="+Inf"} 4\n`);
+    expect(text()).toContain(`kubun_ingress_received_bytes_total{${labels}} 3073\n`);
+  });
+});
+
 describe("endpoints that fail", () => {
   const closedPort = async (): Promise<number> => {
     const server = createServer();

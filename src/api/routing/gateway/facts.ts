@@ -2,6 +2,7 @@ import {
   type Gateway,
   type GatewayClass,
   gatewayGroup,
+  type GatewayListener,
   type GatewayRoute,
   type GrpcRouteRule,
   type HttpRouteRule,
@@ -10,6 +11,8 @@ import {
 } from "../../bundled/index.ts";
 import type { KubeObject } from "../../index.ts";
 import type { Service } from "../../types/core.v1.ts";
+import { automaticSuffix } from "../certificates.ts";
+import type { HostOwner } from "../route.ts";
 
 /** The objects of a kind, by `namespace/name`. */
 interface Objects<T> {
@@ -25,7 +28,7 @@ export interface GatewayObjects {
   readonly grpcRoutes: Objects<GatewayRoute<GrpcRouteRule>>;
   readonly grants: Objects<ReferenceGrant>;
   readonly namespaces: Objects<KubeObject>;
-  readonly services: Objects<Service>;
+  readonly services: Pick<Objects<Service>, "get">;
 }
 
 export interface GatewayFacts extends GatewayObjects {
@@ -33,8 +36,8 @@ export interface GatewayFacts extends GatewayObjects {
   readonly userOfPort: (port: number) => string | undefined;
   /** Why the Secret has no certificate. Undefined: it has one. */
   readonly problemOfSecret: (key: string) => string | undefined;
-  /** The namespace whose Ingress names the host. */
-  readonly ownerOfHost: (host: string) => string | undefined;
+  /** Among Ingresses. */
+  readonly ownerOfHost: (host: string) => HostOwner | undefined;
 }
 
 /** `spec.controllerName` of the GatewayClasses that kubun serves. */
@@ -76,14 +79,25 @@ export const finding = (type: string, isTrue: boolean, reason: string, message =
   ...{ type, status: isTrue ? "True" : "False", reason, message },
 });
 
+/** Conditions of kubun's own are there only while something is wrong. */
+export const isProblem = ({ type, status }: Pick<Finding, "type"> & { readonly status: string }): boolean =>
+  (status === "True") === (type === "Conflicted" || type.startsWith("kubun.dev/"));
+
+/** Whether the cluster gets the certificates for the hosts of the listener's routes. */
+export const hasAutomaticCertificates = ({ protocol, tls }: GatewayListener): boolean =>
+  protocol === "HTTPS" && tls?.mode !== "Passthrough" && (tls?.certificateRefs ?? []).length === 0;
+
 /** Whether a listener may use the Secret. The nodes may then read it. */
-export const isCertificateOf = (
-  { metadata: { namespace = "" }, spec }: Gateway,
+export function isCertificateOf(
+  { metadata: { namespace = "" }, spec: { listeners } }: Gateway,
   grants: Pick<Objects<ReferenceGrant>, "list">,
   secret: { readonly namespace: string; readonly name: string },
-): boolean =>
-  spec.listeners.some(({ tls }) =>
-    tls?.certificateRefs?.some(
-      (each) => each.name === secret.name && (each.namespace ?? namespace) === secret.namespace,
-    ),
-  ) && isGranted(grants, { group: gatewayGroup, kind: "Gateway", namespace }, { group: "", kind: "Secret", ...secret });
+): boolean {
+  const isAutomatic = secret.namespace === namespace && secret.name.endsWith(automaticSuffix);
+  if (isAutomatic && listeners.some(hasAutomaticCertificates)) return true;
+  const isNamed = listeners
+    .flatMap(({ tls }) => tls?.certificateRefs ?? [])
+    .some((each) => each.name === secret.name && (each.namespace ?? namespace) === secret.namespace);
+  const from = { group: gatewayGroup, kind: "Gateway", namespace };
+  return isNamed && isGranted(grants, from, { group: "", kind: "Secret", ...secret });
+}

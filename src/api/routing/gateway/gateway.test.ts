@@ -5,14 +5,17 @@ import type {
   GatewayClass,
   GatewayListener,
   GatewayRoute,
+  GrpcRouteRule,
   HttpRouteFilter,
   HttpRouteRule,
   ReferenceGrant,
 } from "../../bundled/index.ts";
 import type { KubeObject } from "../../index.ts";
 import type { Service } from "../../types/core.v1.ts";
+import { TooMuchWorkError } from "../pattern.ts";
+import { planRouting } from "../plan.ts";
 import { RouteTable } from "../table.ts";
-import { type Finding, gatewayController, type GatewayFacts } from "./facts.ts";
+import { type Finding, gatewayController, type GatewayFacts, isCertificateOf, isProblem } from "./facts.ts";
 import { ownService } from "./own-address.ts";
 import { type GatewayPlan, planGateways } from "./plan.ts";
 
@@ -43,26 +46,26 @@ const service = (key: string): Service => ({ metadata: metadata(key), spec: { po
 
 type Objects = { gateways: Gateway[]; httpRoutes?: GatewayRoute<HttpRouteRule>[]; grants?: ReferenceGrant[] };
 
-function plan({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayFacts> = {}): GatewayPlan {
+const plan = (objects: Objects, more: Partial<GatewayFacts> = {}): GatewayPlan => planGateways(factsOf(objects, more));
+
+function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayFacts> = {}): GatewayFacts {
   const classes: GatewayClass[] = [
     { metadata: { name: "kubun" }, spec: { controllerName: gatewayController } },
     { metadata: { name: "other" }, spec: { controllerName: "example.com/other" } },
   ];
-  return planGateways({
+  return {
     ...{ gateways: collection(...gateways), httpRoutes: collection(...httpRoutes), grpcRoutes: collection() },
     ...{ grants: collection(...grants), classes: collection(...classes) },
     namespaces: collection({ metadata: { name: "b", labels: { team: "b" } } }),
     services: collection(service("a/web"), service("b/web")),
     ...{ userOfPort: () => undefined, problemOfSecret: () => undefined, ownerOfHost: () => undefined },
     ...more,
-  });
+  };
 }
 
 /** `Accepted=False:Reason`, without the conditions that are as they should be. */
 const brief = (findings: readonly Finding[]): readonly string[] =>
-  findings
-    .filter(({ type, status }) => (status === "True") === (type === "Conflicted"))
-    .map(({ type, status, reason }) => `${type}=${status}:${reason}`);
+  findings.filter(isProblem).map(({ type, status, reason }) => `${type}=${status}:${reason}`);
 const ofRoute = (found: GatewayPlan, index = 0) => found.routes[index]!.parents.map(({ findings }) => brief(findings));
 
 describe("listeners", () => {
@@ -92,11 +95,7 @@ describe("listeners", () => {
       [{ ...http, allowedRoutes: { kinds: [{ kind: "TCPRoute" }] } }],
       [["Programmed=False:Invalid", "ResolvedRefs=False:InvalidRouteKinds"]],
     ],
-    [
-      "no certificate",
-      [{ ...https, tls: {} }],
-      [["Programmed=False:Invalid", "ResolvedRefs=False:InvalidCertificateRef"]],
-    ],
+    ["no certificate, so the cluster gets them", [{ ...https, tls: {} }], [[]]],
     [
       "the certificate of another namespace",
       [{ ...https, tls: { certificateRefs: [{ name: "s", namespace: "b" }] } }],
@@ -196,11 +195,63 @@ describe("references to Services", () => {
 });
 
 describe("rules", () => {
-  test("a regular expression is refused, because a slow one would hold up others", () => {
-    const matches = [{ path: { type: "RegularExpression", value: "(a+)+$" } }];
-    const found = plan({ gateways: [gateway("a/g")], httpRoutes: [route("a/r", { rules: [{ matches }] })] });
+  const withRules = (...rules: HttpRouteRule[]) =>
+    plan({ gateways: [gateway("a/g")], httpRoutes: [route("a/r", { rules })] });
+  const expression = (value: string) => ({ type: "RegularExpression", value });
+  /** The weight of a backend tells which rule has matched. */
+  const weighted = (weight: number) => ({ backendRefs: [backend("web", { weight })] });
+  const finder = ({ ports }: GatewayPlan) => {
+    const table = new RouteTable(ports.get(80)!.routes);
+    return (target: string, ...headers: (readonly [string, string])[]) =>
+      table.find({ method: "GET", host: "a", path: target.split("?")[0]!, target, headers })?.backends[0]!.weight;
+  };
+
+  test("a regular expression matches the whole text, after exact paths and before prefixes", () => {
+    const find = finder(
+      withRules(
+        { ...weighted(1), matches: [{ path: { type: "PathPrefix", value: "/users" } }] },
+        { ...weighted(2), matches: [{ path: expression("/users/[0-9]+|/me") }] },
+        { ...weighted(3), matches: [{ path: { type: "Exact", value: "/users/0" } }] },
+        { ...weighted(4), matches: [{ headers: [{ name: "V", ...expression("a.") }] }] },
+        { ...weighted(5), matches: [{ queryParams: [{ name: "q", ...expression("x*") }] }] },
+      ),
+    );
+    const paths = ["/users/7", "/users/7/a", "/users/0", "/me", "/x/me", "/?q=xx", "/?q=xy", "/"];
+    expect(paths.map((each) => find(each))).toEqual([2, 1, 3, 2, undefined, 5, undefined, undefined]);
+    expect([find("/", ["v", "ab"]), find("/", ["v", "abc"])]).toEqual([4, undefined]);
+  });
+
+  test("no regular expression can hold up others", () => {
+    const find = finder(withRules({ ...weighted(1), matches: [{ path: expression("/(a+)+(a|b){100}") }] }));
+    expect(find(`/${"a".repeat(200)}!`)).toBeUndefined();
+    expect(() => find(`/${"a".repeat(30_000)}`)).toThrow(TooMuchWorkError);
+    const many = Array.from({ length: 20 }, () => "a{400}");
+    for (const values of [["a)|(b"], ["(a{100}){100}"], ["(?=a)"], many]) {
+      const found = withRules({ matches: values.map((value) => ({ path: expression(value) })) });
+      expect([ofRoute(found), found.ports.get(80)!.routes]).toEqual([[["Accepted=False:UnsupportedValue"]], []]);
+    }
+  });
+
+  test("gRPC calls match by service and method, by either of them, or by expressions", () => {
+    const methods = [{ method: "Get" }, { service: "a.S" }, { service: "a.S", method: "Put" }, {}];
+    const all = [...methods, { type: "RegularExpression", service: "^b\\..*$", method: "List|Watch" }];
+    const rules = all.map((method, index): GrpcRouteRule => ({ ...weighted(index), matches: [{ method }] }));
+    const grpcRoutes = collection({ metadata: metadata("a/r"), spec: { parentRefs: [{ name: "g" }], rules } });
+    const find = finder(plan({ gateways: [gateway("a/g")] }, { grpcRoutes }));
+    const calls = ["/x.S/Get", "/a.S/Get", "/a.S/Put", "/x.S/ForGet", "/b.S/Watch", "/x.S/Watch"];
+    expect(calls.map((each) => find(each))).toEqual([0, 1, 2, 3, 4, 3]);
+  });
+
+  test("a new path cannot add lines to a request", () => {
+    const path = { type: "ReplaceFullPath", replaceFullPath: "/ HTTP/1.1\r\nx: y" };
+    const found = withRules({ filters: [{ type: "URLRewrite", urlRewrite: { path } }] });
     expect(ofRoute(found)).toEqual([["Accepted=False:UnsupportedValue"]]);
-    expect(found.ports.get(80)!.routes).toEqual([]);
+  });
+
+  test("a route learns that an older one has the same match", () => {
+    const httpRoutes = ["a/1", "a/2"].map((key) => route(key, { rules: [{}] }));
+    const found = plan({ gateways: [gateway("a/g")], httpRoutes });
+    expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["kubun.dev/Shadowed=True:MatchConflict"]]]);
   });
 
   test("a single backend can change headers, and nothing else", () => {
@@ -246,12 +297,25 @@ describe("Gateways that share the nodes", () => {
   });
 
   test("a host of an Ingress belongs to its namespace", () => {
-    const ownerOfHost = () => "b";
+    const ownerOfHost = () => ({ namespace: "b", since: "2026-01-01T00:00:00Z" });
     const found = plan(
       { gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] },
       { ownerOfHost },
     );
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
+  });
+
+  test("a newer Ingress of another namespace does not take the host of a route", () => {
+    const ingress = {
+      metadata: metadata("b/thief", "2026-02-01T00:00:00Z"),
+      spec: { rules: [{ host: "shop.test" }], defaultBackend: { service: { name: "web", port: { number: 80 } } } },
+    };
+    const { ingresses, gateways } = planRouting(
+      [ingress],
+      factsOf({ gateways: [gateway("a/g")], httpRoutes: [own("a/r")] }),
+    );
+    expect(ofRoute(gateways!)).toEqual([[]]);
+    expect([ingresses.problems.map(({ reason }) => reason), ingresses.certificates]).toEqual([["HostConflict"], []]);
   });
 });
 
@@ -280,4 +344,37 @@ test("Gateways with addresses of their own share nothing", () => {
     [31_080, 80, ["HTTPRoute b/r"]],
     [31_443, 443, ["HTTPRoute b/r"]],
   ]);
+});
+
+describe("a listener for HTTPS that names no certificate", () => {
+  const https: GatewayListener = { name: "https", port: 443, protocol: "HTTPS" };
+  const secretsOf = ({ ports }: GatewayPlan) =>
+    [...ports.values()].flatMap(({ certificates }) => certificates.map((each) => `${each.namespace}/${each.secret}`));
+
+  test("gets one for each host of its routes, which the nodes may read", () => {
+    const httpRoutes = [route("a/r", { hostnames: ["a.test", "*.b.test"] }), route("a/s", {})];
+    const found = plan({ gateways: [gateway("a/g", https)], httpRoutes });
+    expect(secretsOf(found)).toEqual(["a/a.test-kubun-tls", "a/b.test-wildcard-kubun-tls"]);
+    expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["kubun.dev/CertificateMissing=True:NoHostnames"]]]);
+    const mayRead = (key: string, listener = https) => {
+      const [namespace = "", name = ""] = key.split("/");
+      return isCertificateOf(gateway("a/g", listener), collection(), { namespace, name });
+    };
+    expect(["a/a.test-kubun-tls", "a/password", "b/a.test-kubun-tls"].map((key) => mayRead(key))).toEqual([
+      true,
+      false,
+      false,
+    ]);
+    expect(mayRead("a/a.test-kubun-tls", http)).toBe(false);
+  });
+
+  test("gets none for a host of another namespace, also with an address of its own", () => {
+    const thief = { ...gateway("b/g", https), metadata: { ...metadata("b/g"), uid: "b" } };
+    const wanted = ownService(thief, undefined);
+    const services = collection({ ...wanted, spec: { ...wanted.spec, ports: [{ port: 443, nodePort: 30_443 }] } });
+    const httpRoutes = ["a/r", "b/r"].map((key) => route(key, { hostnames: ["a.test"] }));
+    const found = plan({ gateways: [gateway("a/g", https), thief], httpRoutes }, { services });
+    expect(secretsOf(found)).toEqual(["a/a.test-kubun-tls"]);
+    expect(ofRoute(found, 1)).toEqual([["kubun.dev/CertificateMissing=True:HostConflict"]]);
+  });
 });

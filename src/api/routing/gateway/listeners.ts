@@ -12,6 +12,7 @@ export interface JudgedListener {
   readonly isAccepted: boolean;
   /** It gets requests. */
   readonly isProgrammed: boolean;
+  /** Those that it names. */
   readonly certificates: readonly RouteCertificate[];
 }
 
@@ -85,7 +86,6 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
   const { namespace = "", name: gatewayName = "" } = gateway.metadata;
   const references = tls?.certificateRefs ?? [];
   if (tls?.mode === "Passthrough") return none("InvalidCertificateRef", "HTTPS listeners terminate TLS");
-  if (references.length === 0) return none("InvalidCertificateRef", "the listener names no certificate");
   const certificates: RouteCertificate[] = [];
   for (const reference of references) {
     const { group = "", kind = "Secret" } = reference;

@@ -1,9 +1,4 @@
-/**
- * Routes of Gateways, and what the status of each object says. Pure.
- *
- * Gateways without an address of their own share those of the nodes. There, a host belongs to the namespace whose Ingress
- * names it, else to the oldest Gateway with a route for it.
- */
+/** Routes of Gateways, and what the status of each object says. Pure. */
 import {
   type Gateway,
   gatewayGroup,
@@ -11,17 +6,21 @@ import {
   type ParentReference,
   type RouteKind,
 } from "../../bundled/index.ts";
-import { type KubeObject, selectorFromLabelSelector, selectorMatches } from "../../index.ts";
-import type { Route, RouteCertificate } from "../route.ts";
-import { type Finding, finding, type GatewayFacts, isServedGateway } from "./facts.ts";
+import { keyOf, selectorFromLabelSelector, selectorMatches } from "../../index.ts";
+import { byAge } from "../age.ts";
+import { secretForHost } from "../certificates.ts";
+import type { HostOwner, Route, RouteCertificate } from "../route.ts";
+import { type Finding, finding, type GatewayFacts, hasAutomaticCertificates, isServedGateway } from "./facts.ts";
+import { HostClaims } from "./host-claims.ts";
 import { type JudgedListener, judgeListeners } from "./listeners.ts";
 import { ownPortsOf, ownServiceOf } from "./own-address.ts";
-import { type JudgedRules, judgeRules, type RouteKindName } from "./rules.ts";
+import { type JudgedRules, judgeRules, type RouteKindName, type RuleRoute } from "./rules.ts";
 
 export interface GatewayPlan {
   /** What the nodes listen on, by port. */
   readonly ports: ReadonlyMap<number, PlannedPort>;
-  readonly certificates: readonly RouteCertificate[];
+  /** By host: what Gateways have on the addresses of the nodes. */
+  readonly owners: ReadonlyMap<string, HostOwner>;
   readonly gateways: readonly PlannedGateway[];
   readonly routes: readonly PlannedRoute[];
 }
@@ -31,6 +30,8 @@ export interface PlannedPort {
   readonly port: number;
   readonly isSecure: boolean;
   readonly routes: readonly Route[];
+  /** Of two for the same host, the first counts. */
+  readonly certificates: readonly RouteCertificate[];
 }
 
 export interface PlannedGateway {
@@ -53,110 +54,157 @@ export interface PlannedRoute {
 }
 
 export function planGateways(facts: GatewayFacts): GatewayPlan {
-  const protocols = new Map<number, string>();
-  const judged = new Map<string, readonly JudgedListener[]>();
+  const planner = new Planner(facts);
   const served = [...facts.gateways.list()].filter((each) => isServedGateway(each, facts.classes)).toSorted(byAge);
-  const own = new Map<Gateway, ReadonlyMap<number, number>>();
-  for (const gateway of served) {
+  for (const gateway of served) planner.addGateway(gateway);
+  const routes = [
+    ...[...facts.httpRoutes.list()].map((route) => ({ kind: "HTTPRoute" as const, route })),
+    ...[...facts.grpcRoutes.list()].map((route) => ({ kind: "GRPCRoute" as const, route })),
+  ]
+    .toSorted((a, b) => byAge(a.route, b.route))
+    .map(({ kind, route }) => planner.addRoute(kind, route));
+  const { ports, claims } = planner;
+  return { ports, routes, gateways: served.map((each) => planner.summarize(each)), owners: claims.owners };
+}
+
+interface OpenPort extends PlannedPort {
+  readonly routes: Route[];
+  readonly certificates: RouteCertificate[];
+}
+
+interface Listener extends JudgedListener {
+  /** Undefined: it gets no requests, or the Service of its Gateway is too new. */
+  readonly open: OpenPort | undefined;
+  readonly hasOwnAddress: boolean;
+  attachedRoutes: number;
+}
+
+/** Takes all Gateways and then all routes, each in the order of their age. */
+class Planner {
+  readonly ports = new Map<number, OpenPort>();
+  readonly claims: HostClaims;
+  readonly #facts: GatewayFacts;
+  /** By the key of the Gateway. */
+  readonly #listeners = new Map<string, readonly Listener[]>();
+  /** Of the ports that Gateways share. */
+  readonly #protocols = new Map<number, string>();
+
+  /** The first route with each match, by port, host and match. */
+  readonly #matches = new Map<string, string>();
+
+  constructor(facts: GatewayFacts) {
+    this.#facts = facts;
+    this.claims = new HostClaims(facts.ownerOfHost);
+  }
+
+  addGateway(gateway: Gateway): void {
+    const facts = this.#facts;
     const service = ownServiceOf(gateway, facts.services);
-    if (service !== undefined) own.set(gateway, ownPortsOf(service));
-    const userOfPort = (port: number) => facts.userOfPort(port) ?? protocols.get(port);
-    const listeners = judgeListeners(gateway, facts, service === undefined ? userOfPort : () => undefined);
-    judged.set(keyOf(gateway), listeners);
-    if (service !== undefined) continue;
-    for (const { listener, isAccepted } of listeners) if (isAccepted) protocols.set(listener.port, listener.protocol);
+    const ownPorts = service && ownPortsOf(service);
+    const userOfPort = (port: number) => (ownPorts ? undefined : (facts.userOfPort(port) ?? this.#protocols.get(port)));
+    const listeners = judgeListeners(gateway, facts, userOfPort).map((judged): Listener => {
+      const { port, protocol } = judged.listener;
+      if (judged.isAccepted && !ownPorts) this.#protocols.set(port, protocol);
+      const open = this.#open(judged, ownPorts ? ownPorts.get(port) : port);
+      return { ...judged, open, hasOwnAddress: ownPorts !== undefined, attachedRoutes: 0 };
+    });
+    this.#listeners.set(keyOf(gateway), listeners);
   }
-  /** Where the nodes listen. Undefined: the Service of the Gateway is too new. */
-  const portOfNodes = ({ gateway, listener: { port } }: JudgedListener): number | undefined =>
-    own.has(gateway) ? own.get(gateway)!.get(port) : port;
 
-  const attached = new Map<JudgedListener, number>();
-  const ports = new Map<number, PlannedPort & { readonly routes: Route[] }>();
-  for (const each of [...judged.values()].flat()) {
-    const [at, { port, protocol }] = [portOfNodes(each), each.listener];
-    if (each.isProgrammed && at !== undefined && !ports.has(at)) {
-      ports.set(at, { port, isSecure: protocol === "HTTPS", routes: [] });
-    }
+  /** `at`: where the nodes listen. */
+  #open({ isProgrammed, listener: { port, protocol }, certificates }: JudgedListener, at: number | undefined) {
+    if (!isProgrammed || at === undefined) return undefined;
+    const open = this.ports.get(at) ?? { port, isSecure: protocol === "HTTPS", routes: [], certificates: [] };
+    open.certificates.push(...certificates);
+    this.ports.set(at, open);
+    return open;
   }
-  const holders = new Map<string, string>();
-  /** Undefined: the Gateway may have the host. */
-  const holderOf = (host: string, gateway: Gateway, route: GatewayRoute): string | undefined => {
-    if (host === "" || own.has(gateway)) return undefined;
-    const namespace = facts.ownerOfHost(host);
-    if (namespace !== undefined) {
-      return namespace === route.metadata.namespace ? undefined : `an Ingress of the namespace ${namespace}`;
-    }
-    const holder = holders.get(host) ?? keyOf(gateway);
-    holders.set(host, holder);
-    return holder === keyOf(gateway) ? undefined : `the Gateway ${holder}`;
-  };
 
-  function attach(kind: RouteKindName, route: GatewayRoute, parent: ParentReference, rules: JudgedRules) {
-    const key = `${parent.namespace ?? route.metadata.namespace}/${parent.name}`;
-    const listeners = judged.get(key);
+  addRoute(kind: RouteKindName, route: GatewayRoute): PlannedRoute {
+    const rules = judgeRules(kind, route, this.#facts);
+    const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => {
+      const findings = this.#attach(kind, route, parentRef, rules);
+      return findings === undefined ? [] : [{ parentRef, findings: [...findings, rules.resolved] }];
+    });
+    return { kind, route, parents };
+  }
+
+  /** Returns `Accepted` and what else is wrong, or undefined if the parent is no Gateway of kubun. */
+  #attach(
+    kind: RouteKindName,
+    route: GatewayRoute,
+    parent: ParentReference,
+    rules: JudgedRules,
+  ): readonly Finding[] | undefined {
+    const listeners = this.#listeners.get(`${parent.namespace ?? route.metadata.namespace}/${parent.name}`);
     const { group = gatewayGroup, kind: parentKind = "Gateway", sectionName, port } = parent;
     if (listeners === undefined || group !== gatewayGroup || parentKind !== "Gateway") return undefined;
-    const refuse = (reason: string, message: string) => [finding("Accepted", false, reason, message), rules.resolved];
+    const refuse = (reason: string, message: string) => [finding("Accepted", false, reason, message)];
     const named = listeners.filter(
       ({ listener }) =>
         (sectionName === undefined || sectionName === listener.name) && (port === undefined || port === listener.port),
     );
     if (named.length === 0) return refuse("NoMatchingParent", "the Gateway has no such listener");
-    const open = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, facts));
-    if (open.length === 0) return refuse("NotAllowedByListeners", "the Gateway does not allow this route");
-    const { hostnames = [] } = route.spec;
-    const places = open.flatMap((judgedListener) => {
-      const hosts = hostsOf(judgedListener.listener.hostname, hostnames);
-      return hosts.length === 0 ? [] : [{ judgedListener, hosts }];
-    });
-    if (places.length === 0) return refuse("NoMatchingListenerHostname", "no listener has one of the hostnames");
-    if (rules.refusal) return [rules.refusal, rules.resolved];
-    let conflict: Finding | undefined;
-    for (const { judgedListener, hosts } of places) {
-      const { gateway, isProgrammed } = judgedListener;
-      const found = isProgrammed ? ports.get(portOfNodes(judgedListener) ?? 0)?.routes : undefined;
-      attached.set(judgedListener, (attached.get(judgedListener) ?? 0) + 1);
-      for (const host of hosts) {
-        const holder = holderOf(host, gateway, route);
-        if (holder !== undefined) {
-          conflict = finding("Accepted", false, "HostConflict", `the host ${host} belongs to ${holder}`);
-        } else {
-          for (const each of rules.routes) found?.push({ ...each, host: deep(host), needsTls: false });
-        }
-      }
-    }
-    return [conflict ?? finding("Accepted", true, "Accepted"), rules.resolved];
+    const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, this.#facts));
+    if (allowed.length === 0) return refuse("NotAllowedByListeners", "the Gateway does not allow this route");
+    const hostsAt = ({ listener }: Listener) => hostsOf(listener.hostname, route.spec.hostnames ?? []);
+    const fitting = allowed.filter((each) => hostsAt(each).length > 0);
+    if (fitting.length === 0) return refuse("NoMatchingListenerHostname", "no listener has one of the hostnames");
+    if (rules.refusal) return [rules.refusal];
+    for (const each of fitting) each.attachedRoutes++;
+    const problems = fitting.flatMap((each) => hostsAt(each).flatMap((host) => this.#serve(each, host, route, rules)));
+    const findings = [finding("Accepted", true, "Accepted"), ...problems];
+    return [...new Map(findings.map((each) => [each.type, each])).values()];
   }
 
-  const objects = [
-    ...[...facts.httpRoutes.list()].map((route) => ({ kind: "HTTPRoute" as const, route })),
-    ...[...facts.grpcRoutes.list()].map((route) => ({ kind: "GRPCRoute" as const, route })),
-  ].toSorted((a, b) => byAge(a.route, b.route));
-  const plannedRoutes = objects.map(({ kind, route }): PlannedRoute => {
-    const rules = judgeRules(kind, route, facts);
-    const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => {
-      const findings = attach(kind, route, parentRef, rules);
-      return findings === undefined ? [] : [{ parentRef, findings }];
-    });
-    return { kind, route, parents };
-  });
+  /** Returns what is wrong. */
+  #serve(at: Listener, host: string, route: GatewayRoute, rules: JudgedRules): readonly Finding[] {
+    const rival = this.claims.claim(host, at.gateway, route, at.hasOwnAddress);
+    if (rival !== undefined)
+      return [finding("Accepted", false, "HostConflict", `the host ${host} belongs to ${rival}`)];
+    return [...rules.routes.flatMap((each) => this.#addRule(at, host, each)), ...this.#certify(at, host, route)];
+  }
 
-  return {
-    ports,
-    certificates: [...judged.values()].flat().flatMap((each) => (each.isProgrammed ? each.certificates : [])),
-    gateways: served.map((gateway) => {
-      const listeners = judged.get(keyOf(gateway))!;
-      return {
-        gateway,
-        findings: [acceptedOf(listeners)],
-        listeners: listeners.map((each) => ({
-          ...{ name: each.listener.name, supportedKinds: each.kinds, findings: each.findings },
-          attachedRoutes: attached.get(each) ?? 0,
-        })),
-      };
-    }),
-    routes: plannedRoutes,
-  };
+  #addRule({ open, gateway, listener }: Listener, host: string, rule: RuleRoute): readonly Finding[] {
+    open?.routes.push({ ...rule, host: deep(host), needsTls: false });
+    const { path, method, headers, query, owner } = rule;
+    const key = JSON.stringify([keyOf(gateway), listener.port, host, path, method, headers, query]);
+    const first = this.#matches.get(key) ?? owner;
+    this.#matches.set(key, first);
+    if (first === owner) return [];
+    const message = `the older ${first} has the same match for ${host}${path.value}, and gets its requests`;
+    return [finding("kubun.dev/Shadowed", true, "MatchConflict", message)];
+  }
+
+  #certify({ open, gateway, listener }: Listener, host: string, route: GatewayRoute): readonly Finding[] {
+    if (!hasAutomaticCertificates(listener)) return [];
+    const none = (reason: string, why: string) => [
+      finding(
+        "kubun.dev/CertificateMissing",
+        true,
+        reason,
+        `the listener ${listener.name} gets no certificate: ${why}`,
+      ),
+    ];
+    if (host === "") return none("NoHostnames", "give the route hostnames");
+    if (!this.claims.mayCertify(host, gateway, route)) return none("HostConflict", `another namespace has ${host}`);
+    open?.certificates.push({
+      ...{ owner: `Gateway ${keyOf(gateway)}`, namespace: gateway.metadata.namespace!, secret: secretForHost(host) },
+      ...{ hosts: [host], isImplicit: true, isOfGateway: true },
+    });
+    return [];
+  }
+
+  summarize(gateway: Gateway): PlannedGateway {
+    const listeners = this.#listeners.get(keyOf(gateway))!;
+    return {
+      gateway,
+      findings: [acceptedOf(listeners)],
+      listeners: listeners.map(({ listener: { name }, kinds: supportedKinds, findings, attachedRoutes }) => ({
+        ...{ name, supportedKinds, findings, attachedRoutes },
+      })),
+    };
+  }
 }
 
 function acceptedOf(listeners: readonly JudgedListener[]): Finding {
@@ -200,11 +248,3 @@ const isBelow = (host: string, wildcard: string): boolean =>
   wildcard.startsWith("*.") && host.replace(/^\*/, "x").endsWith(wildcard.slice(1)) && host !== wildcard;
 
 const deep = (host: string): string => (host.startsWith("*") ? `*${host}` : host);
-
-const keyOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
-
-function byAge(a: KubeObject, b: KubeObject): number {
-  const of = ({ metadata }: KubeObject): string =>
-    JSON.stringify([metadata.creationTimestamp ?? "", metadata.namespace, metadata.name]);
-  return of(a) < of(b) ? -1 : 1;
-}

@@ -8,19 +8,13 @@ import {
   type HeaderModifier,
   type HttpRouteFilter,
   type HttpRouteRule,
-  type NamedValueMatch,
   type PathModifier,
 } from "../../bundled/index.ts";
-import type {
-  HeaderChange,
-  PathChange,
-  PathMatch,
-  Route,
-  RouteFilters,
-  ValueMatch,
-  WeightedBackend,
-} from "../route.ts";
+import { bodyLimitOf } from "../body-limit.ts";
+import type { HeaderChange, PathChange, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
 import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";
+import { matchesOf } from "./matches.ts";
+import { Unsupported } from "./unsupported.ts";
 
 /** Without what the listener decides. */
 export type RuleRoute = Omit<Route, "host" | "needsTls">;
@@ -44,16 +38,24 @@ export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: Gat
     backendOf(reference, { kind, namespace, facts, report });
   const rules = (object.spec.rules ?? []) as readonly (HttpRouteRule & GrpcRouteRule)[];
   try {
-    const routes = rules.flatMap((rule): readonly RuleRoute[] => {
+    const bodyBytesMax = bodyLimitOf(object.metadata.annotations, (message) => {
+      throw new Unsupported("UnsupportedValue", message);
+    });
+    const matches = matchesOf(kind, object);
+    const routes = rules.flatMap((rule, index): readonly RuleRoute[] => {
       const { backendRefs = [], timeouts } = rule;
       const common = {
         owner: `${kind} ${namespace}/${name}`,
         backends: backendRefs.map((each) => ({ ...resolve(each), ...headerFiltersOf(each) })),
         filters: filtersOf(rule.filters, resolve),
         timeoutMs: timeoutOf(timeouts?.request, timeouts?.backendRequest),
+        bodyBytesMax,
       };
-      const matches = kind === "HTTPRoute" ? httpMatches(rule) : grpcMatches(rule);
-      return matches.map((match) => ({ ...match, ...common }));
+      const change = common.filters?.rewrite?.path ?? common.filters?.redirect?.path;
+      if (change?.type === "prefix" && matches[index]!.some(({ path }) => path.type !== "prefix")) {
+        throw new Unsupported("IncompatibleFilters", "ReplacePrefixMatch for a path that is no PathPrefix");
+      }
+      return matches[index]!.map((match) => ({ ...match, ...common }));
     });
     return { routes, resolved: problems[0] ?? finding("ResolvedRefs", true, "ResolvedRefs"), refusal: undefined };
   } catch (error) {
@@ -61,56 +63,6 @@ export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: Gat
     const refusal = finding("Accepted", false, error.reason, `not supported: ${error.message}`);
     return { routes: [], resolved: problems[0] ?? finding("ResolvedRefs", true, "ResolvedRefs"), refusal };
   }
-}
-
-class Unsupported extends Error {
-  readonly reason: "UnsupportedValue" | "IncompatibleFilters";
-
-  constructor(reason: Unsupported["reason"], message: string) {
-    super(message);
-    this.reason = reason;
-  }
-}
-
-type Match = Pick<Route, "path" | "method" | "headers" | "query">;
-
-function httpMatches({ matches = [] }: HttpRouteRule): readonly Match[] {
-  return (matches.length === 0 ? [{}] : matches).map(({ path, headers, queryParams, method }) => ({
-    path: pathOf(path?.type, path?.value),
-    ...{ method, headers: valuesOf(headers, true), query: valuesOf(queryParams, false) },
-  }));
-}
-
-function pathOf(type = "PathPrefix", value = "/"): PathMatch {
-  if (type !== "PathPrefix" && type !== "Exact") throw new Unsupported("UnsupportedValue", `paths of type ${type}`);
-  return { type: type === "Exact" ? "exact" : "prefix", value };
-}
-
-function grpcMatches({ matches = [] }: GrpcRouteRule): readonly Match[] {
-  return (matches.length === 0 ? [{}] : matches).map(({ method: called, headers }) => {
-    const { type = "Exact", service, method } = called ?? {};
-    if (type !== "Exact") throw new Unsupported("UnsupportedValue", `methods of type ${type}`);
-    if (service === undefined && method !== undefined) {
-      throw new Unsupported("UnsupportedValue", "a method without its service");
-    }
-    const path: PathMatch =
-      method === undefined
-        ? { type: "prefix", value: `/${service ?? ""}` }
-        : { type: "exact", value: `/${service}/${method}` };
-    return { path, headers: valuesOf(headers, true) };
-  });
-}
-
-/** Of several conditions for one name, the first counts. */
-function valuesOf(matches: readonly NamedValueMatch[] = [], isHeader: boolean): readonly ValueMatch[] | undefined {
-  const found = new Map<string, string>();
-  for (const { type = "Exact", name, value } of matches) {
-    // A slow expression of one user would hold up the requests of all others.
-    if (type !== "Exact") throw new Unsupported("UnsupportedValue", `values of type ${type}`);
-    const key = isHeader ? name.toLowerCase() : name;
-    if (!found.has(key)) found.set(key, value);
-  }
-  return found.size === 0 ? undefined : [...found].map(([name, value]) => ({ name, value }));
 }
 
 /** Of a single backend. */
@@ -169,9 +121,11 @@ function headersOf(modifier: HeaderModifier | undefined): HeaderChange | undefin
 
 function pathChange(modifier: PathModifier | undefined): PathChange | undefined {
   if (modifier === undefined) return undefined;
-  return modifier.type === "ReplaceFullPath"
-    ? { type: "full", value: modifier.replaceFullPath ?? "/" }
-    : { type: "prefix", value: modifier.replacePrefixMatch ?? "/" };
+  const isFull = modifier.type === "ReplaceFullPath";
+  const value = (isFull ? modifier.replaceFullPath : modifier.replacePrefixMatch) ?? "/";
+  // The schema allows any text. With a line break, a route could add headers and requests.
+  if (!/^(\/[!-~]*)?$/.test(value)) throw new Unsupported("UnsupportedValue", `the path ${JSON.stringify(value)}`);
+  return { type: isFull ? "full" : "prefix", value };
 }
 
 /** The shorter one. Zero: no limit of the route. */

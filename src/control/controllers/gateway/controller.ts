@@ -10,20 +10,15 @@ import {
   isReason,
   type KubeObject,
 } from "../../../api/index.ts";
-import { GatewayInformers, type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
-import {
-  gatewayController as controllerName,
-  servedIngresses,
-  isServedGateway,
-  ownClassName,
-  planGateways,
-  planIngresses,
-} from "../../../api/routing/index.ts";
-import { catchUpMs, type ControllerDescriptor, watch, watchChanges } from "../controller.ts";
+import { type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
+import { gatewayController as controllerName, isServedGateway, ownClassName } from "../../../api/routing/index.ts";
+import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
+import { pairOf } from "../ingress/certificate-secrets.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";
+import { followRouting } from "../shared/routing.ts";
 import { ifFound, writeStatus } from "../shared/writes.ts";
 import { OwnAddresses } from "./own-addresses.ts";
-import { statusOfClass, statusOfGateway, statusOfRoute } from "./status.ts";
+import { newProblems, statusOfClass, statusOfGateway, statusOfRoute } from "./status.ts";
 
 const resources = resourceReferences;
 /** The key of the queue. Ports and hosts are shared, so all Gateways are planned together. */
@@ -45,13 +40,11 @@ export const gatewayController: ControllerDescriptor = {
     { apiGroups: [""], resources: ["secrets"], verbs: ["get"] },
     { apiGroups: [""], resources: ["services"], verbs: ["create", "update"] },
     { apiGroups: ["discovery.k8s.io"], resources: ["endpointslices"], verbs: ["create", "update"] },
+    eventPermission,
   ],
-  setUp({ client, informers, world, options }) {
+  setUp({ client, informers, recorder, world, options }) {
     const { ingress, hostCertificates } = options;
-    const gateways = new GatewayInformers(informers);
-    const ingresses = informers.informer(resources.ingresses);
-    const ingressClasses = informers.informer(resources.ingressClasses);
-    const services = informers.informer(resources.services);
+    const { source, gateways, services, watch: routing } = followRouting(informers, [all]);
     const nodes = informers.informer(resources.nodes);
     const pools = informers.informer(addressPools);
     const slices = informers.informer(resources.endpointSlices);
@@ -92,29 +85,22 @@ export const gatewayController: ControllerDescriptor = {
         if (certificates.has(key) && certificates.get(key)!.version === version) continue;
         const secret =
           version === undefined ? undefined : await ifFound(client.get(resources.secrets, { namespace, name }));
-        const textOf = (entry: string): string => atob(secret?.data?.[entry] ?? "");
-        const pair = { cert: textOf("tls.crt"), key: textOf("tls.key") };
-        const problem = secret === undefined ? "does not exist" : hostCertificates?.problemOf(pair, []);
+        const problem = secret === undefined ? "does not exist" : hostCertificates?.problemOf(pairOf(secret), []);
         certificates.set(key, { version, problem });
       }
     }
 
+    /** Writes the status, and an Event for each condition that has become a problem. */
+    async function report<T extends Gateway | GatewayRoute>(resource: ResourceReference<T>, before: T, next: T) {
+      if ((await writeStatus(client, resource, before, next.status)) === undefined) return;
+      for (const problem of newProblems(before, next)) recorder.event(before, { type: "Warning", ...problem });
+    }
+
     const hasAny = (): boolean => gateways.objects !== undefined;
-    const onAny = () => (hasAny() ? [all] : []);
     const isNamed = ({ metadata }: KubeObject): boolean => certificates.has(`${metadata.namespace}/${metadata.name}`);
     return {
       watches: [
-        {
-          // The definitions may be missing. Other controllers do not wait for them.
-          synced: Promise.resolve(),
-          start(enqueue) {
-            enqueue(all);
-            return gateways.subscribe(() => enqueue(all));
-          },
-        },
-        watch(ingresses, onAny),
-        watch(ingressClasses, onAny),
-        watch(services, onAny),
+        routing,
         watch(secrets, (secret) => (isNamed(secret) ? [all] : [])),
         watchChanges(nodes, (change, enqueue) => {
           if (!hasAny()) return;
@@ -139,28 +125,23 @@ export const gatewayController: ControllerDescriptor = {
         );
         const objects = gateways.objects;
         if (objects === undefined) return undefined;
-        const served = servedIngresses(ingresses, ingressClasses);
-        const { namespaces } = planIngresses(served);
         const eligible = [...nodes.list()].filter(isEligible);
         const own = [...objects.gateways.list()].filter((each) => isServedGateway(each, objects.classes));
         await judgeSecrets(own);
         const kept = await Promise.all(own.map((each) => addresses.keep(each, eligible)));
         if (kept.includes(false)) return { requeueAfterMs: catchUpMs };
-        const plan = planGateways({
-          ...{ ...objects, services, userOfPort: ingress.userOfPort },
-          ownerOfHost: (host) => namespaces.get(host),
-          problemOfSecret: (key) => certificates.get(key)?.problem,
-        });
+        const plan = source.plan({ ...ingress, problemOfSecret: (key) => certificates.get(key)?.problem }).gateways;
+        if (plan === undefined) return undefined;
         const shared = addressesOf(eligible);
         // One that is newer than these may get an address of its own.
         const judged = plan.gateways.filter(({ gateway }) => own.includes(gateway));
         await writeAll(judged, (each) => {
           const next = statusOfGateway(each, { now, addresses: addresses.of(each.gateway) ?? shared });
-          return writeStatus(client, gatewayResources.gateways, each.gateway, next.status);
+          return report(gatewayResources.gateways, each.gateway, next);
         });
         await writeAll(plan.routes, (each) => {
           const resource = each.kind === "HTTPRoute" ? gatewayResources.httpRoutes : gatewayResources.grpcRoutes;
-          return writeStatus<GatewayRoute>(client, resource, each.route, statusOfRoute(each, now).status);
+          return report<GatewayRoute>(resource, each.route, statusOfRoute(each, now));
         });
         return undefined;
       },

@@ -7,7 +7,7 @@ import {
   type RouteParentStatus,
   setCondition,
 } from "../../../api/index.ts";
-import { type Finding, finding, gatewayController, type GatewayPlan } from "../../../api/routing/index.ts";
+import { type Finding, finding, gatewayController, type GatewayPlan, isProblem } from "../../../api/routing/index.ts";
 import type { Condition } from "../../../api/types/meta.v1.ts";
 import { equalJson } from "../../../lib/base/index.ts";
 
@@ -81,13 +81,38 @@ export function statusOfRoute(planned: GatewayPlan["routes"][number], now: strin
 
 const isOwn = ({ controllerName }: RouteParentStatus): boolean => controllerName === gatewayController;
 
+/** What is wrong by the next status and was not before. */
+export function newProblems<T extends Gateway | GatewayRoute>(before: T, next: T): readonly Problem[] {
+  const known = problemsOf(before);
+  return [...problemsOf(next)].flatMap(([key, problem]) => (known.has(key) ? [] : [problem]));
+}
+
+type Problem = Pick<Condition, "reason" | "message">;
+
+/** Conditions without a message only follow from others. */
+function problemsOf({ status = {} }: Gateway | GatewayRoute): ReadonlyMap<string, Problem> {
+  const { conditions = [], listeners = [] } = status as NonNullable<Gateway["status"]>;
+  const { parents = [] } = status as Partial<NonNullable<GatewayRoute["status"]>>;
+  const of = (found: readonly Condition[], prefix = "") =>
+    found
+      .filter((each) => each.message && isProblem(each))
+      .map(({ reason, message }) => [prefix + message, { reason, message: prefix + message }] as const);
+  return new Map([
+    ...of(conditions),
+    ...listeners.flatMap((each) => of(each.conditions, `listener ${each.name}: `)),
+    ...parents.filter(isOwn).flatMap((each) => of(each.conditions)),
+  ]);
+}
+
 function merge(
   before: readonly Condition[] = [],
   findings: readonly Finding[],
   { metadata: { generation: observedGeneration } }: KubeObject,
   now: string,
 ): readonly Condition[] {
-  let conditions = before;
+  let conditions: readonly Condition[] = before.filter(
+    ({ type }) => !type.startsWith("kubun.dev/") || findings.some((each) => each.type === type),
+  );
   for (const each of findings) {
     conditions = setCondition(conditions, { ...each, observedGeneration, lastTransitionTime: now }, now);
   }

@@ -1,214 +1,209 @@
 /**
- * Gives hosts of Ingresses a certificate when nobody else does: from an ACME server if the IngressClass `kubun` has an
- * e-mail address, else from an authority of the cluster. The leader does that for all nodes, which find the certificates in
- * Secrets.
+ * Gives certificates to the hosts of Ingresses and Gateways that have none: first from an authority of the cluster, and then from
+ * an ACME server if the IngressClass `kubun` has an e-mail address. The leader does that for all nodes, which find the
+ * certificates in Secrets.
  */
-import type { Secret } from "../../../api/types/core.v1.ts";
-import type { Ingress } from "../../../api/types/networking.v1.ts";
-import { formatTime, isReason, keyOf } from "../../../api/index.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
-import {
-  keyOfOwner,
-  servedIngresses,
-  ownClassName,
-  planIngresses,
-  type RouteCertificate,
-} from "../../../api/routing/index.ts";
-import {
-  catchUpMs,
-  type ControllerContext,
-  type ControllerDescriptor,
-  type ControllerParts,
-  eventPermission,
-  watch,
-} from "../controller.ts";
-import { ifFound, unlessChanged } from "../shared/writes.ts";
+import { keyOf, type KubeObject } from "../../../api/index.ts";
+import { createOwnWrites, type ReconcileResult, resourceReferences } from "../../../api/client/index.ts";
+import { keyOfOwner, ownClassName, type RouteCertificate } from "../../../api/routing/index.ts";
+import { within } from "../../../lib/base/index.ts";
+import { catchUpMs, type ControllerContext, type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
+import { errorText } from "../shared/failures.ts";
+import { followRouting } from "../shared/routing.ts";
+import { ifFound } from "../shared/writes.ts";
+import { orderCertificate } from "./acme-order.ts";
+import { keepSecret, ownNamespace, pairOf, textsOf, writeCertificate } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   acmeSettings,
   annotations,
-  type CertificatePair,
   type HostCertificateIssuer,
   type IssuedCertificate,
   type Issuer,
-  type Need,
   neededCertificates,
 } from "./host-certificates.ts";
 
-const { ingresses: ingressResource, ingressClasses: classResource, secrets: secretResource } = resourceReferences;
+/** The keys of the queue. An order takes seconds or minutes, and new hosts do not wait for it. */
+const issuers: readonly Issuer[] = ["cluster", "acme"];
 const all = "all";
-const ownNamespace = "kube-system";
 const authorityName = "kubun-ingress-ca";
-const accountName = "kubun-acme-account";
 /** How often the end of certificates is looked at. */
 const periodMs = 3_600_000;
 /** While an Ingress waits for a Secret of its user. */
 const soonMs = 10_000;
+/** Without the definitions of the Gateway API, there is nothing to wait for. */
+const gatewaysMsMax = 5_000;
 /**
- * Delays after failed ACME orders. The first one often fails because the DNS entry is too new. Let's Encrypt allows five
- * failures for a host in an hour.
+ * Delays after failures. Orders take turns with the two challenges, and the first ones often fail because the DNS entry is too
+ * new. Let's Encrypt allows five failures for a host in an hour.
  */
-const failureMs = [60_000, 300_000, 1_800_000, 3_600_000] as const;
+const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
 
 export const hostCertificatesController: ControllerDescriptor = {
   name: "ingress-certificates-controller",
-  concurrency: 1,
+  concurrency: issuers.length,
   permissions: [
     { apiGroups: [""], resources: ["secrets"], verbs: ["create", "get", "update"] },
-    { apiGroups: ["networking.k8s.io"], resources: ["ingressclasses"], verbs: ["update"] },
+    { apiGroups: ["networking.k8s.io"], resources: ["ingressclasses"], verbs: ["patch"] },
     eventPermission,
   ],
-  setUp,
+  setUp(context) {
+    const certificates = new Certificates(context);
+    return { watches: certificates.watches, reconcile: (key) => certificates.reconcile(key as Issuer) };
+  },
 };
 
-function setUp({ client, informers, recorder, world, options }: ControllerContext): ControllerParts {
-  const ingresses = informers.informer(ingressResource);
-  const classes = informers.informer(classResource);
-  const secrets = informers.informer(secretResource, { metadataOnly: true });
-  const { hostCertificates: issuer } = options;
-  const written = createOwnWrites(secrets);
-  /** Keys of the Secrets that Ingresses name. */
-  let named: ReadonlySet<string> = new Set();
-  /** ACME orders that have failed, by Secret. */
-  const failures = new Map<string, { readonly count: number; readonly retryAtMs: number }>();
+const secretKey = ({ namespace, secret }: RouteCertificate): string => `${namespace}/${secret}`;
 
-  /** Versions of Secrets whose certificates were looked at. */
-  const checked = new Map<string, string | undefined>();
+class Certificates {
+  readonly watches;
+  readonly #context: ControllerContext;
+  readonly #routing;
+  readonly #secrets;
+  readonly #written;
+  #gatewaysKnown: Promise<void> | undefined;
+  /** Keys of the Secrets that routes use. */
+  #used: ReadonlySet<string> = new Set();
+  /** By the key of the Secret. */
+  readonly #failures = { cluster: new Map<string, Failure>(), acme: new Map<string, Failure>() };
+  /** Versions of users' Secrets whose certificates were looked at. */
+  readonly #checked = new Map<string, string | undefined>();
 
-  /** Tells the owner of an Ingress when a certificate of his own cannot be used. */
-  async function check(by: HostCertificateIssuer, certificate: RouteCertificate): Promise<void> {
-    const { namespace, secret: name, hosts, owner, isImplicit } = certificate;
-    const key = `${namespace}/${name}`;
-    const metadata = secrets.get(key)?.metadata;
-    const ingress = ingresses.get(keyOfOwner(owner));
-    if (metadata === undefined || ingress === undefined || isImplicit) return;
-    if (metadata.annotations?.[annotations.issuer] || checked.get(key) === metadata.resourceVersion) return;
-    const found = await ifFound(client.get(secretResource, { namespace, name }));
-    if (found === undefined) return;
-    checked.set(key, metadata.resourceVersion);
-    const textOf = (entry: string): string => atob(found.data?.[entry] ?? "");
-    const problem = by.problemOf({ cert: textOf("tls.crt"), key: textOf("tls.key") }, hosts);
-    if (problem === undefined) return;
-    recorder.event(ingress, { type: "Warning", reason: "InvalidCertificate", message: `Secret ${name}: ${problem}` });
+  constructor(context: ControllerContext) {
+    this.#context = context;
+    this.#routing = followRouting(context.informers, issuers);
+    this.#secrets = context.informers.informer(resourceReferences.secrets, { metadataOnly: true });
+    this.#written = createOwnWrites(this.#secrets);
+    // A deleted certificate comes back, and one of a user is looked at.
+    this.watches = [
+      this.#routing.watch,
+      watch(this.#secrets, (each) => (this.#used.has(keyOf(each)) ? [...issuers] : [])),
+    ];
   }
 
-  /** Reads the Secret, or makes it. Two leaders at once agree on the first one. */
-  async function keep(name: string, make: () => Promise<Readonly<Record<string, string>>>): Promise<Secret> {
-    const where = { namespace: ownNamespace, name };
-    const found = await ifFound(client.get(secretResource, where));
-    if (found !== undefined) return found;
-    const data = Object.fromEntries(Object.entries(await make()).map(([key, text]) => [key, btoa(text)]));
-    try {
-      return await client.create(secretResource, { metadata: where, type: "Opaque", data });
-    } catch (error) {
-      if (!isReason(error, "AlreadyExists")) throw error;
-      return client.get(secretResource, where);
+  async reconcile(issuer: Issuer): Promise<ReconcileResult> {
+    const { world, options } = this.#context;
+    const { source, classes, gateways } = this.#routing;
+    const { hostCertificates: by, ingress } = options;
+    if (by === undefined || ingress === undefined) return undefined;
+    if (source.served.length === 0 && gateways.objects === undefined) return undefined;
+    // A host may belong to a Gateway.
+    await (this.#gatewaysKnown ??= within(world.clock, gatewaysMsMax, { result: gateways.synced(), late: undefined }));
+    // ACME servers sign the same hosts only some times a week.
+    if (!this.#written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
+    const acme = acmeSettings(classes.get(ownClassName)?.metadata ?? {});
+    if (issuer === "acme" && acme === undefined) return undefined;
+    const { certificates, needed } = this.#plan(issuer, acme);
+    const due = needed.filter((each) => this.#waitMs(issuer, each) <= 0);
+    if (issuer === "cluster") {
+      for (const each of due) await this.#sign(by, each);
+      for (const each of certificates) await this.#check(by, each);
+    } else if (due.length > 0) await this.#order(by, acme!, due[0]!);
+    const isWaiting = certificates.some((each) => !each.isImplicit && !this.#secrets.get(secretKey(each)));
+    const waitsMs = needed.map((each) => Math.max(catchUpMs, this.#waitMs(issuer, each)));
+    return { requeueAfterMs: Math.min(isWaiting ? soonMs : periodMs, ...waitsMs) };
+  }
+
+  /** `needed`: those that `issuer` has to sign. */
+  #plan(issuer: Issuer, acme: AcmeSettings | undefined) {
+    const { world, options } = this.#context;
+    const { ingresses, gateways } = this.#routing.source.plan(options.ingress!);
+    const ofGateways = [...(gateways?.ports.values() ?? [])].flatMap((port) => port.certificates);
+    const certificates = [...ingresses.certificates, ...ofGateways.filter(({ isImplicit }) => isImplicit)];
+    this.#used = new Set(certificates.map(secretKey));
+    for (const memory of [this.#failures[issuer], this.#checked]) {
+      for (const key of memory.keys()) if (!this.#used.has(key)) memory.delete(key);
     }
-  }
-
-  async function authority(by: HostCertificateIssuer): Promise<CertificatePair> {
-    const { data = {} } = await keep(authorityName, async () => {
-      const { cert, key } = await by.createAuthority();
-      return { "tls.crt": cert, "tls.key": key };
+    const secret = (key: string) => this.#secrets.get(key)?.metadata;
+    const owner = (each: RouteCertificate) => this.#ownerOf(each)?.metadata;
+    const needs = neededCertificates({
+      certificates,
+      secret,
+      owner,
+      hasAcme: acme !== undefined,
+      nowMs: world.clock.now(),
     });
-    return { cert: atob(data["tls.crt"]!), key: atob(data["tls.key"]!) };
-  }
-
-  async function order(by: HostCertificateIssuer, acme: AcmeSettings, hosts: readonly string[]) {
-    const account = atob((await keep(accountName, async () => ({ key: await by.createAccount() }))).data!["key"]!);
-    await publish(await by.thumbprint(account));
-    return by.order(acme, account, hosts);
-  }
-
-  /** The nodes answer the questions of ACME servers with it. */
-  async function publish(thumbprint: string): Promise<void> {
-    const found = classes.get(ownClassName);
-    if (found === undefined || found.metadata.annotations?.[annotations.thumbprint] === thumbprint) return;
-    const marks = { ...found.metadata.annotations, [annotations.thumbprint]: thumbprint };
-    await client.update(classResource, { ...found, metadata: { ...found.metadata, annotations: marks } });
-  }
-
-  async function issue(by: HostCertificateIssuer, need: Need, acme: AcmeSettings | undefined): Promise<void> {
-    const { namespace, secret, hosts, owner } = need.certificate;
-    const key = `${namespace}/${secret}`;
-    const ingress = ingresses.get(keyOfOwner(owner));
-    if (ingress === undefined) return;
-    const names = hosts.join(", ");
-    if (need.issuer === "acme" && acme !== undefined && (failures.get(key)?.retryAtMs ?? 0) <= world.clock.now()) {
-      try {
-        await write(ingress, need, "acme", await order(by, acme, hosts));
-        failures.delete(key);
-        const message = `${new URL(acme.server).host} has signed a certificate for ${names}`;
-        return recorder.event(ingress, { type: "Normal", reason: "CertificateIssued", message });
-      } catch (error) {
-        const count = failures.get(key)?.count ?? 0;
-        const delayMs = failureMs[Math.min(count, failureMs.length - 1)]!;
-        failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + delayMs });
-        const message = `no certificate for ${names} from ${new URL(acme.server).host}: ${(error as Error).message}`;
-        recorder.event(ingress, { type: "Warning", reason: "CertificateFailed", message });
-      }
-    }
     // Until the ACME server signs one, the cluster does.
-    if (secrets.get(key) !== undefined && need.issuer === "acme") return;
-    await write(ingress, need, "cluster", await by.sign(await authority(by), hosts));
-    const where = `Secret ${authorityName} in ${ownNamespace}`;
-    const message = `the cluster has signed a certificate for ${names}; clients trust it with tls.crt of the ${where}`;
-    recorder.event(ingress, { type: "Normal", reason: "CertificateIssued", message });
+    const own = needs.filter((need) => issuer === (secret(secretKey(need.certificate)) ? need.issuer : "cluster"));
+    return { certificates, needed: own.map(({ certificate }) => certificate) };
   }
 
-  async function write(ingress: Ingress, { certificate }: Need, by: Issuer, issued: IssuedCertificate): Promise<void> {
-    const { namespace, secret: name, hosts, isImplicit } = certificate;
-    const marks = {
-      [annotations.issuer]: by,
-      [annotations.hosts]: hosts.join(","),
-      [annotations.notAfter]: formatTime(issued.notAfterMs),
+  #ownerOf({ owner, isOfGateway }: RouteCertificate): KubeObject | undefined {
+    const { gateways, ingresses } = this.#routing;
+    return (isOfGateway ? gateways.objects?.gateways : ingresses)?.get(keyOfOwner(owner));
+  }
+
+  #waitMs(issuer: Issuer, certificate: RouteCertificate): number {
+    return (this.#failures[issuer].get(secretKey(certificate))?.retryAtMs ?? 0) - this.#context.world.clock.now();
+  }
+
+  #sign(by: HostCertificateIssuer, certificate: RouteCertificate): Promise<void> {
+    const sign = async (): Promise<IssuedCertificate> => {
+      const authority = await keepSecret(this.#context.client, authorityName, () => by.createAuthority().then(textsOf));
+      return by.sign(pairOf(authority), certificate.hosts);
     };
-    const { apiVersion = "networking.k8s.io/v1", kind = "Ingress", metadata } = ingress;
-    const ownerReferences = isImplicit ? [{ apiVersion, kind, name: metadata.name!, uid: metadata.uid! }] : [];
-    const data = { "tls.crt": btoa(issued.cert), "tls.key": btoa(issued.key) };
-    const found = await ifFound(client.get(secretResource, { namespace, name }));
-    if (found === undefined) {
-      const fresh = {
-        metadata: { namespace, name, annotations: marks, ownerReferences },
-        type: "kubernetes.io/tls",
-        data,
-      };
-      written.wrote(all, (await client.create(secretResource, fresh)).metadata.resourceVersion);
-    } else if (found.metadata.annotations?.[annotations.issuer] !== undefined) {
-      const changed = { ...found.metadata, annotations: { ...found.metadata.annotations, ...marks } };
-      const saved = await unlessChanged(client.update(secretResource, { ...found, metadata: changed, data }));
-      if (saved !== undefined) written.wrote(all, saved.metadata.resourceVersion);
+    const remark = `; clients trust it with tls.crt of the Secret ${authorityName} in ${ownNamespace}`;
+    return this.#issue(certificate, { issuer: "cluster", signer: "the cluster", remark, sign });
+  }
+
+  #order(by: HostCertificateIssuer, acme: AcmeSettings, certificate: RouteCertificate): Promise<void> {
+    const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
+    const challenge = failures % 2 === 0 ? "http-01" : "tls-alpn-01";
+    const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts: certificate.hosts, challenge });
+    const signer = URL.parse(acme.server)?.host ?? acme.server;
+    return this.#issue(certificate, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
+  }
+
+  /** A failure, such as a full quota, concerns this certificate only. */
+  async #issue(certificate: RouteCertificate, { issuer, signer, remark, sign }: Signing): Promise<void> {
+    const { client, recorder, world } = this.#context;
+    const [owner, key, names] = [this.#ownerOf(certificate), secretKey(certificate), certificate.hosts.join(", ")];
+    const failures = this.#failures[issuer];
+    if (owner === undefined) return;
+    try {
+      const issued = await sign();
+      const saved = await writeCertificate(client, { certificate, owner, issuer, issued, nowMs: world.clock.now() });
+      failures.delete(key);
+      if (saved === undefined) return;
+      this.#written.wrote(all, saved.metadata.resourceVersion);
+      const message = `${signer} has signed a certificate for ${names}${remark}`;
+      recorder.event(owner, { type: "Normal", reason: "CertificateIssued", message });
+    } catch (error) {
+      const count = failures.get(key)?.count ?? 0;
+      const delayMs =
+        issuer === "acme" ? failureMs[Math.min(count, failureMs.length - 1)]! : Math.min(1_000 * 2 ** count, periodMs);
+      failures.set(key, { count: count + 1, retryAtMs: world.clock.now() + delayMs });
+      const message = `no certificate for ${names} from ${signer}${issuer === "acme" ? remark : ""}: ${errorText(error)}`;
+      recorder.event(owner, { type: "Warning", reason: "CertificateFailed", message });
     }
   }
 
-  const isNamed = (key: string): boolean => named.has(key);
-  return {
-    watches: [
-      watch(ingresses, () => [all]),
-      watch(classes, ({ metadata }) => (metadata.name === ownClassName ? [all] : [])),
-      // A deleted certificate comes back, and one of a user is looked at.
-      watch(secrets, ({ metadata: { namespace, name } }) => (isNamed(`${namespace}/${name}`) ? [all] : [])),
-    ],
-    async reconcile() {
-      // ACME servers sign the same hosts only some times a week.
-      if (!written.isCaughtUp(all)) return { requeueAfterMs: catchUpMs };
-      const found = servedIngresses(ingresses, classes);
-      if (issuer === undefined || found.length === 0) return undefined;
-      const acme = acmeSettings(classes.get(ownClassName)?.metadata ?? {});
-      const { certificates } = planIngresses(found);
-      named = new Set(certificates.map((each) => `${each.namespace}/${each.secret}`));
-      const byKey = new Map(found.map((each) => [keyOf(each), each.metadata]));
-      const facts = { certificates, hasAcme: acme !== undefined, nowMs: world.clock.now() };
-      const secret = (key: string) => secrets.get(key)?.metadata;
-      const needs = neededCertificates({ ...facts, secret, ingress: (key) => byKey.get(key) });
-      for (const need of needs) await issue(issuer, need, acme);
-      for (const certificate of certificates) await check(issuer, certificate);
-      const isWaiting = certificates.some(
-        ({ namespace, secret: name, isImplicit }) => !isImplicit && secret(`${namespace}/${name}`) === undefined,
-      );
-      if (isWaiting) return { requeueAfterMs: soonMs };
-      const retryAtMs = Math.min(...[...failures.values()].map((each) => each.retryAtMs));
-      return { requeueAfterMs: Math.max(0, Math.min(periodMs, retryAtMs - world.clock.now())) };
-    },
-  };
+  /** Tells the owner of an Ingress when a certificate of a user cannot be used. */
+  async #check(by: HostCertificateIssuer, certificate: RouteCertificate): Promise<void> {
+    const { client, recorder } = this.#context;
+    const { namespace, secret: name, hosts, isImplicit } = certificate;
+    const key = secretKey(certificate);
+    const [metadata, owner] = [this.#secrets.get(key)?.metadata, this.#ownerOf(certificate)];
+    if (metadata === undefined || owner === undefined || isImplicit) return;
+    if (metadata.annotations?.[annotations.issuer] || this.#checked.get(key) === metadata.resourceVersion) return;
+    const found = await ifFound(client.get(resourceReferences.secrets, { namespace, name }));
+    if (found === undefined) return;
+    this.#checked.set(key, metadata.resourceVersion);
+    const problem = by.problemOf(pairOf(found), hosts);
+    if (problem === undefined) return;
+    recorder.event(owner, { type: "Warning", reason: "InvalidCertificate", message: `Secret ${name}: ${problem}` });
+  }
+}
+
+interface Failure {
+  readonly count: number;
+  readonly retryAtMs: number;
+}
+
+interface Signing {
+  readonly issuer: Issuer;
+  /** For Events. */
+  readonly signer: string;
+  readonly remark: string;
+  readonly sign: () => Promise<IssuedCertificate>;
 }

@@ -2,15 +2,11 @@
 import type { Ingress, IngressClass } from "../../../api/types/networking.v1.ts";
 import { isReason, keyOf } from "../../../api/index.ts";
 import { resourceReferences } from "../../../api/client/index.ts";
-import {
-  ingressController as controllerName,
-  servedIngresses,
-  ownClassName,
-  planIngresses,
-} from "../../../api/routing/index.ts";
+import { ingressController as controllerName, ownClassName } from "../../../api/routing/index.ts";
 import { equalJson } from "../../../lib/base/index.ts";
-import { type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
+import { type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";
+import { followRouting } from "../shared/routing.ts";
 import { unlessChanged } from "../shared/writes.ts";
 import { findProblems } from "./problems.ts";
 
@@ -27,11 +23,8 @@ export const ingressController: ControllerDescriptor = {
     eventPermission,
   ],
   setUp({ client, informers, recorder, options }) {
-    const ingresses = informers.informer(resources.ingresses);
-    const classes = informers.informer(resources.ingressClasses);
-    const services = informers.informer(resources.services);
+    const { source, classes, watch } = followRouting(informers, [all]);
     const nodes = informers.informer(resources.nodes);
-    const hasAny = (): boolean => ingresses.list()[Symbol.iterator]().next().done !== true;
     /** Each problem is reported once, until it is gone. */
     let reported: ReadonlySet<string> = new Set();
 
@@ -51,13 +44,9 @@ export const ingressController: ControllerDescriptor = {
       await unlessChanged(client.update(resources.ingresses, next, { subresource: "status" }));
     }
 
-    const served = (): readonly Ingress[] => servedIngresses(ingresses, classes);
-
     return {
       watches: [
-        watch(ingresses, () => [all]),
-        watch(classes, () => [all]),
-        watch(services, () => (hasAny() ? [all] : [])),
+        watch,
         watchChanges(nodes, (change, enqueue) => {
           if (concernsAddresses(change)) enqueue(all);
         }),
@@ -65,16 +54,17 @@ export const ingressController: ControllerDescriptor = {
       async reconcile() {
         if (options.ingress === undefined) return undefined;
         await createClass();
-        const found = served();
-        const ips = addressesOf([...nodes.list()].filter(isEligible));
-        await Promise.all(found.map((each) => writeStatus(each, ips)));
-        const problems = findProblems(planIngresses(found), (key) => services.get(key));
+        const found = source.served;
+        if (found.length === 0) return undefined;
+        const problems = findProblems(source.plan(options.ingress).ingresses, (key) => source.findService(key));
         const byKey = new Map(found.map((each) => [keyOf(each), each]));
         for (const { key, reason, message } of problems) {
           if (reported.has(`${key} ${message}`)) continue;
           recorder.event(byKey.get(key)!, { type: "Warning", reason, message });
         }
         reported = new Set(problems.map(({ key, message }) => `${key} ${message}`));
+        const ips = addressesOf([...nodes.list()].filter(isEligible));
+        await Promise.all(found.map((each) => writeStatus(each, ips)));
         return undefined;
       },
     };

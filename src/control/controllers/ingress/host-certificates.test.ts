@@ -7,6 +7,7 @@ import {
   type CertificateFacts,
   letsEncrypt,
   neededCertificates,
+  renewalTimeMs,
 } from "./host-certificates.ts";
 
 const nowMs = Date.parse("2026-06-01T00:00:00Z");
@@ -22,7 +23,7 @@ const madeBy = (issuer: string, notAfter: string, ...hosts: string[]): ObjectMet
 
 function needs(certificates: RouteCertificate[], secret?: ObjectMeta, facts: Partial<CertificateFacts> = {}) {
   const ingress: ObjectMeta = { creationTimestamp: "2026-05-31T00:00:00Z" };
-  const all = { certificates, secret: () => secret, hasAcme: false, ingress: () => ingress, nowMs, ...facts };
+  const all = { certificates, secret: () => secret, hasAcme: false, owner: () => ingress, nowMs, ...facts };
   return neededCertificates(all).map(({ certificate, issuer }) => `${certificate.hosts.join()} ${issuer}`);
 }
 
@@ -40,18 +41,27 @@ describe("a certificate is made", () => {
     expect(needs([named("a.test", "b.test")], secret)).toEqual(["a.test,b.test cluster"]);
     expect(needs([implicit("a.test")], secret, { hasAcme: true })).toEqual(["a.test acme"]);
   });
+
+  test("again after two thirds of a short life, and not at once", () => {
+    const dayMs = 86_400_000;
+    const { annotations: marks } = madeBy("acme", "2026-06-07T00:00:00Z", "a.test");
+    const renewAt = new Date(renewalTimeMs(nowMs + 6 * dayMs, nowMs)).toISOString();
+    const secret = { annotations: { ...marks, [annotations.renewAt]: renewAt } };
+    const after = (days: number) => needs([implicit("a.test")], secret, { hasAcme: true, nowMs: nowMs + days * dayMs });
+    expect([after(0), after(3.9), after(4)]).toEqual([[], [], ["a.test acme"]]);
+  });
 });
 
 describe("no certificate is made", () => {
   test("in place of one that somebody else has made or will make", () => {
     expect(needs([named("a.test")], {})).toEqual([]);
     const young = { creationTimestamp: "2026-05-31T23:59:50Z" };
-    expect(needs([named("a.test")], undefined, { ingress: () => young })).toEqual([]);
+    expect(needs([named("a.test")], undefined, { owner: () => young })).toEqual([]);
     const marked = {
       annotations: { "cert-manager.io/cluster-issuer": "x" },
       creationTimestamp: "2026-01-01T00:00:00Z",
     };
-    expect(needs([named("a.test")], undefined, { ingress: () => marked })).toEqual([]);
+    expect(needs([named("a.test")], undefined, { owner: () => marked })).toEqual([]);
   });
 
   test("for a host that a wildcard covers", () => {

@@ -1,6 +1,12 @@
 /** Which certificates of hosts are missing or have to be renewed. Pure. */
 import type { ObjectMeta } from "../../../api/types/meta.v1.ts";
-import { keyOfOwner, type RouteCertificate, thumbprintAnnotation, wildcardOf } from "../../../api/routing/index.ts";
+import {
+  challengeAnnotation,
+  type RouteCertificate,
+  thumbprintAnnotation,
+  wildcardOf,
+} from "../../../api/routing/index.ts";
+import type { Challenge } from "../../../lib/acme/index.ts";
 
 /** Who signs certificates of hosts. Implemented outside, because it needs keys, random numbers and connections. */
 export interface HostCertificateIssuer {
@@ -14,7 +20,12 @@ export interface HostCertificateIssuer {
   /** What proves to an ACME server that a machine belongs to the account. Public. */
   thumbprint(account: string): Promise<string>;
   /** Rejects with what the ACME server says. */
-  order(acme: AcmeSettings, account: string, hosts: readonly string[]): Promise<IssuedCertificate>;
+  order(
+    acme: AcmeSettings,
+    account: string,
+    hosts: readonly string[],
+    challenge: Challenge,
+  ): Promise<IssuedCertificate>;
 }
 
 /** PEM. */
@@ -31,6 +42,8 @@ export interface AcmeSettings {
   readonly email: string;
   /** Address of the directory. */
   readonly server: string;
+  /** That the nodes know. */
+  readonly thumbprint?: string | undefined;
 }
 
 export const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
@@ -40,10 +53,12 @@ export const annotations = {
   email: `${prefix}acme-email`,
   server: `${prefix}acme-server`,
   thumbprint: thumbprintAnnotation,
+  challenge: challengeAnnotation,
   /** At Secrets that this controller has made. */
   issuer: `${prefix}issuer`,
   hosts: `${prefix}hosts`,
   notAfter: `${prefix}not-after`,
+  renewAt: `${prefix}renew-at`,
 } as const;
 
 export type Issuer = "cluster" | "acme";
@@ -51,7 +66,9 @@ export type Issuer = "cluster" | "acme";
 /** Undefined: ACME is off. */
 export function acmeSettings({ annotations: given = {} }: ObjectMeta): AcmeSettings | undefined {
   const email = given[annotations.email];
-  return email === undefined ? undefined : { email, server: given[annotations.server] ?? letsEncrypt };
+  return email === undefined
+    ? undefined
+    : { email, server: given[annotations.server] ?? letsEncrypt, thumbprint: given[annotations.thumbprint] };
 }
 
 export interface CertificateFacts {
@@ -59,8 +76,8 @@ export interface CertificateFacts {
   /** The metadata of the Secret `namespace/name`. */
   readonly secret: (key: string) => ObjectMeta | undefined;
   readonly hasAcme: boolean;
-  /** Of the Ingress, `namespace/name`. */
-  readonly ingress: (key: string) => ObjectMeta | undefined;
+  /** Of the Ingress or Gateway. */
+  readonly owner: (certificate: RouteCertificate) => ObjectMeta | undefined;
   readonly nowMs: number;
 }
 
@@ -70,23 +87,27 @@ export interface Need {
 }
 
 const dayMs = 86_400_000;
-/** Let's Encrypt's certificates are valid for 90 days, and it recommends to renew them after 60. */
 const renewBeforeMs = 30 * dayMs;
 /** A Secret that a user names usually comes with the Ingress, or another program makes it. */
 const patienceMs = 30_000;
 /** Programs that make Secrets for Ingresses mark the Ingress. */
 const otherPrograms = ["cert-manager.io/", "kubernetes.io/tls-acme", "acme.cert-manager.io/"] as const;
 
+/** After two thirds of its time, as Let's Encrypt recommends. Some servers sign certificates for a few days only. */
+export const renewalTimeMs = (notAfterMs: number, nowMs: number): number =>
+  notAfterMs - Math.min(renewBeforeMs, (notAfterMs - nowMs) / 3);
+
+/** `facts.certificates` has none that listeners name: the Gateway API wants a missing one to be reported. */
 export function neededCertificates(facts: CertificateFacts): readonly Need[] {
   const { certificates, hasAcme } = facts;
   const named = new Set(certificates.filter(({ isImplicit }) => !isImplicit).flatMap(({ hosts }) => hosts));
   const isCovered = (host: string): boolean => named.has(host) || named.has(wildcardOf(host));
   const seen = new Set<string>();
   return certificates.flatMap((certificate): readonly Need[] => {
-    const { hosts, isImplicit, namespace, secret } = certificate;
+    const { hosts, isImplicit, isOfGateway, namespace, secret } = certificate;
     const key = `${namespace}/${secret}`;
     const isPlain = hosts.every((host) => host !== "" && !host.startsWith("*"));
-    if (seen.has(key) || hosts.includes("") || (isImplicit && hosts.every(isCovered))) return [];
+    if (seen.has(key) || hosts.includes("") || (isImplicit && !isOfGateway && hosts.every(isCovered))) return [];
     seen.add(key);
     // Wildcards need another kind of proof.
     const issuer: Issuer = hasAcme && isPlain ? "acme" : "cluster";
@@ -95,20 +116,21 @@ export function neededCertificates(facts: CertificateFacts): readonly Need[] {
 }
 
 function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: CertificateFacts): boolean {
-  const { hosts, isImplicit, namespace, secret, owner } = certificate;
+  const { hosts, isImplicit, namespace, secret } = certificate;
   const { nowMs } = facts;
   const metadata = facts.secret(`${namespace}/${secret}`);
   if (metadata === undefined) {
-    const ingress = facts.ingress(keyOfOwner(owner));
-    if (ingress === undefined) return false;
+    const owner = facts.owner(certificate);
+    if (owner === undefined) return false;
     if (isImplicit) return true;
-    const marks = Object.keys(ingress.annotations ?? {});
+    const marks = Object.keys(owner.annotations ?? {});
     if (marks.some((mark) => otherPrograms.some((program) => mark.startsWith(program)))) return false;
-    return Date.parse(ingress.creationTimestamp ?? "") + patienceMs <= nowMs;
+    return Date.parse(owner.creationTimestamp ?? "") + patienceMs <= nowMs;
   }
   const made = metadata.annotations ?? {};
   if (made[annotations.issuer] === undefined) return false;
   const isComplete = hosts.every((host) => made[annotations.hosts]?.split(",").includes(host));
-  const endsMs = Date.parse(made[annotations.notAfter] ?? "");
-  return !isComplete || made[annotations.issuer] !== issuer || !(endsMs - renewBeforeMs > nowMs);
+  const renewAtMs =
+    Date.parse(made[annotations.renewAt] ?? "") || Date.parse(made[annotations.notAfter] ?? "") - renewBeforeMs;
+  return !isComplete || made[annotations.issuer] !== issuer || !(renewAtMs > nowMs);
 }

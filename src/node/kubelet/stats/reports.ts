@@ -19,6 +19,7 @@ export interface ReportsOptions extends Omit<SamplerOptions, "runtime"> {
   readonly measured: MeasuredRuntime;
   readonly probes: ProbeCounts;
   readonly pods: () => Iterable<Pod>;
+  readonly moreMetrics?: (() => Promise<string>) | undefined;
 }
 
 export function createReports(options: ReportsOptions): Reports {
@@ -30,7 +31,8 @@ export function createReports(options: ReportsOptions): Reports {
       async kubelet() {
         const sample = await sampler.current();
         const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
-        return formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample }) + measured.formatMetrics();
+        const own = formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample });
+        return own + measured.formatMetrics() + ((await options.moreMetrics?.()) ?? "");
       },
       cadvisor: async () => formatCadvisorMetrics(await sampler.current()),
       probes: async () => probes.format(options.pods()),

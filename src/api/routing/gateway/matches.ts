@@ -1,0 +1,96 @@
+/** Which requests the rules of HTTPRoutes and GRPCRoutes are for. Pure. */
+import type { GatewayRoute, GrpcRouteRule, HttpRouteRule, NamedValueMatch } from "../../bundled/index.ts";
+import { PatternError } from "../../cel/index.ts";
+import { Pattern } from "../pattern.ts";
+import type { PathMatch, Route, ValueMatch } from "../route.ts";
+import { Unsupported } from "./unsupported.ts";
+
+type Match = Pick<Route, "path" | "method" | "headers" | "query">;
+type Compile = (text: string) => Pattern;
+
+/** Of all regular expressions of one object. Some hundred usual ones. */
+const costMax = 50_000;
+/** Plans are made often, and most objects are the same as in the last one. */
+const known = new WeakMap<GatewayRoute, readonly (readonly Match[])[] | Unsupported>();
+
+/** For each rule. Throws Unsupported. */
+export function matchesOf(kind: "HTTPRoute" | "GRPCRoute", object: GatewayRoute): readonly (readonly Match[])[] {
+  const result = known.get(object) ?? tryMatchesOf(kind, object);
+  known.set(object, result);
+  if (result instanceof Unsupported) throw result;
+  return result;
+}
+
+function tryMatchesOf(kind: string, { spec: { rules = [] } }: GatewayRoute) {
+  let cost = 0;
+  const compile: Compile = (text) => {
+    const pattern = new Pattern(text);
+    cost += pattern.cost;
+    if (cost > costMax) throw unsupported("so many regular expressions in one route");
+    return pattern;
+  };
+  try {
+    return rules.map((rule) =>
+      kind === "HTTPRoute" ? httpMatches(rule as HttpRouteRule, compile) : grpcMatches(rule as GrpcRouteRule, compile),
+    );
+  } catch (error) {
+    if (error instanceof PatternError) return unsupported(error.message);
+    if (error instanceof Unsupported) return error;
+    throw error;
+  }
+}
+
+function httpMatches({ matches = [] }: HttpRouteRule, compile: Compile): readonly Match[] {
+  return (matches.length === 0 ? [{}] : matches).map(({ path, headers, queryParams, method }) => ({
+    ...{ path: pathOf(path?.type, path?.value, compile), method },
+    ...{ headers: valuesOf(inLowerCase(headers), compile), query: valuesOf(queryParams, compile) },
+  }));
+}
+
+function pathOf(type = "PathPrefix", value = "/", compile: Compile): PathMatch {
+  if (type === "RegularExpression") return { type: "pattern", value, pattern: compile(value) };
+  if (type !== "PathPrefix" && type !== "Exact") throw unsupported(`paths of type ${type}`);
+  return { type: type === "Exact" ? "exact" : "prefix", value };
+}
+
+function grpcMatches({ matches = [] }: GrpcRouteRule, compile: Compile): readonly Match[] {
+  return (matches.length === 0 ? [{}] : matches).map(({ method: called = {}, headers }) => ({
+    path: pathOfCall(called, compile),
+    headers: valuesOf(inLowerCase(headers), compile),
+  }));
+}
+
+/** A call has the path `/SERVICE/METHOD`. */
+function pathOfCall(
+  { type = "Exact", service, method }: Partial<Record<"type" | "service" | "method", string>>,
+  compile: Compile,
+): PathMatch {
+  if (type === "RegularExpression") {
+    const part = (text = "[^/]+"): string => {
+      compile(text); // It must be valid by itself.
+      return `/(?:${text.replace(/^\^|(?<!\\)\$$/g, "")})`;
+    };
+    return pathOf(type, part(service) + part(method), compile);
+  }
+  if (type !== "Exact") throw unsupported(`methods of type ${type}`);
+  if (method === undefined) return { type: "prefix", value: `/${service ?? ""}` };
+  return service === undefined
+    ? { type: "suffix", value: `/${method}` }
+    : { type: "exact", value: `/${service}/${method}` };
+}
+
+const inLowerCase = (matches: readonly NamedValueMatch[] = []): readonly NamedValueMatch[] =>
+  matches.map((each) => ({ ...each, name: each.name.toLowerCase() }));
+
+/** Of several conditions for one name, the first counts. */
+function valuesOf(matches: readonly NamedValueMatch[] = [], compile: Compile): readonly ValueMatch[] | undefined {
+  const found = new Map<string, ValueMatch>();
+  for (const { type = "Exact", name, value } of matches) {
+    if (type !== "Exact" && type !== "RegularExpression") throw unsupported(`values of type ${type}`);
+    if (!found.has(name))
+      found.set(name, type === "Exact" ? { name, value } : { name, value, pattern: compile(value) });
+  }
+  return found.size === 0 ? undefined : [...found.values()];
+}
+
+const unsupported = (what: string): Unsupported => new Unsupported("UnsupportedValue", what);

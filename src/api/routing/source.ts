@@ -1,0 +1,63 @@
+/** The objects that routes follow from, for the proxy and for each controller. */
+import type { GatewayInformers, Informer } from "../client/index.ts";
+import { keyOf } from "../index.ts";
+import type { Service } from "../types/core.v1.ts";
+import type { Ingress, IngressClass } from "../types/networking.v1.ts";
+import type { GatewayFacts } from "./gateway/facts.ts";
+import { servedIngresses } from "./ingress.ts";
+import { planRouting, type RoutingPlan } from "./plan.ts";
+
+export interface RoutingInformers {
+  readonly ingresses: Informer<Ingress>;
+  readonly classes: Informer<IngressClass>;
+  readonly services: Informer<Service>;
+  /** Absent: only Ingresses are served. */
+  readonly gateways?: Pick<GatewayInformers, "objects" | "subscribe">;
+}
+
+export class RoutingSource {
+  readonly informers: RoutingInformers;
+  /** Does not wait for Gateways: their definitions may be missing. */
+  readonly synced: Promise<void>;
+  /** Keys of the Services that were asked for since the last plan began. Changes of the others do not matter. */
+  readonly #usedServices = new Set<string>();
+
+  constructor(informers: RoutingInformers) {
+    const { ingresses, classes, services } = informers;
+    this.informers = informers;
+    this.synced = Promise.all([ingresses.synced, classes.synced, services.synced]).then(() => undefined);
+  }
+
+  get served(): readonly Ingress[] {
+    return servedIngresses(this.informers.ingresses, this.informers.classes);
+  }
+
+  /** `handler` is called when the next plan may differ from the last one. Returns how to end that. */
+  subscribe(handler: () => void): () => void {
+    const { ingresses, classes, services, gateways } = this.informers;
+    const cancels = [
+      ingresses.subscribe(handler),
+      classes.subscribe(handler),
+      services.subscribe(({ object }) => (this.#usedServices.has(keyOf(object)) ? handler() : undefined)),
+      gateways?.subscribe(handler),
+    ];
+    return () => cancels.forEach((cancel) => cancel?.());
+  }
+
+  /** Without `problemOfSecret`, all certificates count as valid. */
+  plan({
+    userOfPort,
+    problemOfSecret = () => undefined,
+  }: Pick<GatewayFacts, "userOfPort"> & Partial<Pick<GatewayFacts, "problemOfSecret">>): RoutingPlan {
+    this.#usedServices.clear();
+    const objects = this.informers.gateways?.objects;
+    const services = { get: (key: string) => this.findService(key) };
+    return planRouting(this.served, objects && { ...objects, services, userOfPort, problemOfSecret });
+  }
+
+  /** By `namespace/name`. Until the next plan, subscribers learn of changes of this Service. */
+  findService(key: string): Service | undefined {
+    this.#usedServices.add(key);
+    return this.informers.services.get(key);
+  }
+}

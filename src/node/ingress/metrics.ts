@@ -1,0 +1,70 @@
+/** Counts requests by the Ingress or route that has served them. Clients choose no label, so they cannot make series. Pure. */
+import { type Family, formatFamily, formatHistograms, formatLabels, Histogram } from "../../lib/base/index.ts";
+import type { ClientLimits } from "../../lib/http/index.ts";
+import type { RequestRecord } from "./recorded-stream.ts";
+
+const boundsSeconds = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 60];
+
+class Series {
+  readonly labels: string;
+  readonly byStatus = new Map<number, number>();
+  readonly durations = new Histogram(boundsSeconds);
+  receivedBytes = 0;
+  sentBytes = 0;
+
+  /** `Ingress shop/web`; empty for requests without a route. */
+  constructor(owner: string) {
+    const [kind = "", namespace = "", name = ""] = owner.split(/[ /]/);
+    this.labels = formatLabels({ kind, namespace, name });
+  }
+}
+
+export class IngressMetrics {
+  readonly #series = new Map<string, Series>();
+
+  add({ owner = "", status, receivedBytes, sentBytes, durationMs }: RequestRecord): void {
+    let series = this.#series.get(owner);
+    if (series === undefined) this.#series.set(owner, (series = new Series(owner)));
+    series.byStatus.set(status, (series.byStatus.get(status) ?? 0) + 1);
+    series.receivedBytes += receivedBytes;
+    series.sentBytes += sentBytes;
+    // A WebSocket lasts as long as its user wants.
+    if (status !== 101) series.durations.add(durationMs / 1000);
+  }
+
+  /** Removes the series of objects that are gone. */
+  keep(owners: ReadonlySet<string>): void {
+    for (const owner of this.#series.keys()) if (owner !== "" && !owners.has(owner)) this.#series.delete(owner);
+  }
+
+  /** Prometheus' text format. */
+  format({ connections, unsentBytes, terminated }: ClientLimits["usage"]): string {
+    const all = [...this.#series.values()];
+    const each = (key: "receivedBytes" | "sentBytes") => all.map((own) => ({ labels: own.labels, value: own[key] }));
+    const one = (value: number) => [{ labels: "", value }];
+    const requests = all.flatMap(({ labels, byStatus }) =>
+      [...byStatus].map(([status, value]) => ({ labels: `${labels},code="${status}"`, value })),
+    );
+    return [
+      formatFamily(family("requests_total", "counter", "Requests by their response"), requests),
+      formatHistograms(
+        family("request_duration_seconds", "histogram", "Time until the end of the response"),
+        all.map(({ labels, durations }) => ({ labels, histogram: durations })),
+      ),
+      formatFamily(family("received_bytes_total", "counter", "Bodies of requests"), each("receivedBytes")),
+      formatFamily(family("sent_bytes_total", "counter", "Bodies of responses"), each("sentBytes")),
+      formatFamily(family("connections", "gauge", "Open connections of clients"), one(connections)),
+      formatFamily(family("unsent_bytes", "gauge", "Bytes that wait until clients read them"), one(unsentBytes)),
+      formatFamily(
+        family("shed_connections_total", "counter", "Connections ended because of a limit"),
+        one(terminated),
+      ),
+    ].join("");
+  }
+}
+
+const family = (name: string, type: Family["type"], help: string): Family => ({
+  name: `kubun_ingress_${name}`,
+  type,
+  help,
+});

@@ -1,0 +1,111 @@
+/** Notes what happens to a request, for metrics and the access log. */
+import type { Clock } from "../../lib/base/index.ts";
+import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from "../../lib/http/index.ts";
+import type { Backend } from "../proxy/index.ts";
+
+export interface RequestRecord {
+  /** As the client has sent it. */
+  readonly head: RequestHead;
+  readonly clientAddress: string;
+  /** Of the route, e.g. `Ingress shop/web`. Undefined: no route matches. */
+  readonly owner: string | undefined;
+  /** The last one that was tried. */
+  readonly endpoint: Backend | undefined;
+  /** 499, as with nginx: the client has gone before the response began. */
+  readonly status: number;
+  /** Of the bodies. */
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+  /** From the head of the request to the end of the response. */
+  readonly durationMs: number;
+}
+
+export interface Recording {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** Called once for each request, at its end. */
+  readonly onRecord: (record: RequestRecord) => void;
+}
+
+/** Stands between the connection of the client and what answers its request, in both directions. */
+export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
+  readonly head: RequestHead;
+  readonly clientAddress: string;
+  owner: string | undefined;
+  endpoint: Backend | undefined;
+  status = 499;
+  receivedBytes = 0;
+  sentBytes = 0;
+  durationMs = 0;
+  /** Must be set before the first event. */
+  handler!: BodyEvents;
+  readonly #stream: ServerStream;
+  readonly #recording: Recording;
+  readonly #startMs: number;
+  #isOver = false;
+
+  constructor(head: RequestHead, clientAddress: string, stream: ServerStream, recording: Recording) {
+    this.head = head;
+    this.clientAddress = clientAddress;
+    this.#stream = stream;
+    this.#recording = recording;
+    this.#startMs = recording.clock.monotonicMs();
+  }
+
+  // --- To the client
+
+  get isFull(): boolean {
+    return this.#stream.isFull;
+  }
+
+  respond(head: ResponseHead): void {
+    this.status = head.status;
+    if (!head.hasBody && head.status !== 101) this.#finish();
+    this.#stream.respond(head);
+  }
+
+  write(bytes: Uint8Array): void {
+    this.sentBytes += bytes.length;
+    this.#stream.write(bytes);
+  }
+
+  end(trailers?: readonly Header[]): void {
+    this.#finish();
+    this.#stream.end(trailers);
+  }
+
+  abort(): void {
+    this.#finish();
+    this.#stream.abort();
+  }
+
+  consume(count: number): void {
+    this.#stream.consume(count);
+  }
+
+  // --- From the client
+
+  onData(bytes: Uint8Array): void {
+    this.receivedBytes += bytes.length;
+    this.handler.onData(bytes);
+  }
+
+  onEnd(trailers: readonly Header[]): void {
+    this.handler.onEnd(trailers);
+  }
+
+  onDrained(): void {
+    this.handler.onDrained();
+  }
+
+  onAborted(reason: Error): void {
+    this.#finish();
+    this.handler.onAborted(reason);
+  }
+
+  #finish(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.durationMs = this.#recording.clock.monotonicMs() - this.#startMs;
+    this.#recording.onRecord(this);
+  }
+}

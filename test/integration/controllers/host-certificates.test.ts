@@ -1,0 +1,70 @@
+/** Certificates for the hosts of Ingresses, against the real API server. The ACME server is a function of the test. */
+import { expect, test } from "bun:test";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { Ingress } from "../../../src/api/types/networking.v1.ts";
+import { hostCertificateIssuer } from "../../../src/app/certificates/host-certificates.ts";
+import type { HostCertificateIssuer } from "../../../src/control/controllers/index.ts";
+import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { startCluster } from "./cluster.ts";
+
+const resources = resourceReferences;
+
+const ingress = (name: string, host: string): Ingress => ({
+  metadata: { namespace: "default", name },
+  spec: { ingressClassName: "kubun", rules: [{ host }] },
+});
+
+async function start(order: HostCertificateIssuer["order"]) {
+  const system = createSystemWorld({ level: "error" });
+  // The controller waits three seconds for the nodes.
+  const after: typeof system.clock.after = (ms, callback) => system.clock.after(ms === 3_000 ? 0 : ms, callback);
+  const world = { ...system, clock: { ...system.clock, after } };
+  const hostCertificates = { ...hostCertificateIssuer(world), order };
+  const controllerOptions = { hostCertificates, ingress: { userOfPort: () => undefined } };
+  const cluster = await startCluster({ world, controllers: true, controllerOptions });
+  const classes = cluster.informers.informer(resources.ingressClasses);
+  const secrets = cluster.informers.informer(resources.secrets);
+  const events = cluster.informers.informer(resources.events);
+  await cluster.until(() => classes.get("kubun"), classes);
+  const issuerOf = (host: string) =>
+    secrets.get(`default/${host}-kubun-tls`)?.metadata.annotations?.["kubun.dev/issuer"];
+  return Object.assign(cluster, {
+    signed: (host: string, issuer: string) => cluster.until(() => issuerOf(host) === issuer, secrets),
+    event: (reason: string) => cluster.until(() => [...events.list()].find((each) => each.reason === reason), events),
+  });
+}
+
+test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get certificates of the cluster", async () => {
+  const validated = Promise.withResolvers<void>();
+  const published = Promise.withResolvers<void>();
+  await using cluster = await start(async (_acme, _account, [host], challenge) => {
+    if (challenge.type === "http-01") throw new Error("port 80 is closed");
+    await challenge.prepare(host!, "token");
+    published.resolve();
+    await validated.promise;
+    return { cert: "certificate", key: "key", notAfterMs: Date.now() + 6 * 86_400_000 };
+  });
+  const { client } = cluster;
+  const patch = { metadata: { annotations: { "kubun.dev/acme-email": "a@b.test" } } };
+  await client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
+  await client.create(resources.ingresses, ingress("a", "a.test"));
+  expect((await cluster.event("CertificateFailed")).message).toEndWith("(http-01): port 80 is closed");
+  await published.promise;
+  const { metadata } = await client.get(resources.ingressClasses, { name: "kubun" });
+  expect(metadata.annotations?.["kubun.dev/acme-tls-challenge"]).toBe("a.test=token");
+
+  await client.create(resources.ingresses, ingress("b", "b.test"));
+  await cluster.signed("b.test", "cluster");
+  validated.resolve();
+  await cluster.signed("a.test", "acme");
+  await cluster.signed("b.test", "acme");
+}, 30_000);
+
+test("a certificate that cannot be stored holds up no other", async () => {
+  await using cluster = await start(() => Promise.reject(new Error("ACME is off")));
+  // The name of its Secret is too long.
+  await cluster.client.create(resources.ingresses, ingress("a", `${"x".repeat(60)}.`.repeat(4) + "a.test"));
+  await cluster.client.create(resources.ingresses, ingress("b", "b.test"));
+  await cluster.signed("b.test", "cluster");
+  expect((await cluster.event("CertificateFailed")).involvedObject.name).toBe("a");
+}, 30_000);
