@@ -1,4 +1,5 @@
 export type { GroupVersionResource, KubeList, KubeObject, WatchEventType } from "./meta/object.ts";
+export { kubernetesRelease, kubernetesTag } from "./release.ts";
 export { groupVersion } from "./meta/object.ts";
 export { certificateKeyExtra } from "./meta/certificate-key.ts";
 export * from "./meta/conditions.ts";

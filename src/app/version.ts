@@ -1,3 +1,5 @@
+import { kubernetesRelease, kubernetesTag } from "../api/index.ts";
+
 /** Set by scripts/build.ts; undefined when the program runs from its source. */
 declare const KUBUN_VERSION: string | undefined;
 declare const KUBUN_COMMIT: string | undefined;
@@ -5,7 +7,7 @@ declare const KUBUN_COMMIT: string | undefined;
 export const kubunVersion = typeof KUBUN_VERSION === "string" ? KUBUN_VERSION : "0.0.0-dev";
 export const gitCommit = typeof KUBUN_COMMIT === "string" ? KUBUN_COMMIT : "unknown";
 /** The Kubernetes release whose API is served, with our version as build metadata (semver §10). */
-export const kubernetesVersion = `v1.36.0+kubun.${kubunVersion}`;
+export const kubernetesVersion = `${kubernetesTag}+kubun.${kubunVersion}`;
 /** The name in front becomes the field manager of the part's writes, so it is that of the upstream component. */
 export const userAgentOf = (part: string): string =>
   `${part}/${kubunVersion} (linux/${process.arch === "x64" ? "amd64" : process.arch})`;
@@ -13,8 +15,8 @@ export const userAgent = userAgentOf("agent");
 
 /** `/version`, as k8s.io/apimachinery/pkg/version.Info. */
 export const versionInfo = {
-  major: "1",
-  minor: "36",
+  major: String(kubernetesRelease.major),
+  minor: String(kubernetesRelease.minor),
   gitVersion: kubernetesVersion,
   gitCommit,
   gitTreeState: "clean",

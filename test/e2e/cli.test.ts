@@ -1,4 +1,5 @@
 /** All commands of `agent`, with the arguments that users type. */
+import { kubernetesTag } from "../../src/api/index.ts";
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -535,7 +536,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
 
   test("version is fast and loads few modules", async () => {
     expect(JSON.parse(await must(["version", "-o", "json"]))).toMatchObject({
-      kubernetes: expect.stringMatching(/^v1\.36/),
+      kubernetes: expect.stringContaining(kubernetesTag),
     });
   });
 

@@ -1,4 +1,5 @@
 /** The versions of kubectl on this machine. Each has its own home directory, namespace and kubeconfig. */
+import { kubernetesRelease } from "../../src/api/index.ts";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -14,7 +15,7 @@ export interface KubectlVersion {
 }
 
 const oldestMinor = 27;
-const newestMinor = 36;
+const newestMinor = kubernetesRelease.minor;
 
 /** The kubectl in KUBUN_KUBECTL, the one in PATH, and others in the same folder that are named `kubectl.1.<minor>`. */
 export async function findKubectls(): Promise<{ readonly found: readonly KubectlVersion[]; readonly absent: string }> {

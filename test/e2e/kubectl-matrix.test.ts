@@ -17,7 +17,7 @@ import { workloadCases } from "./kubectl-cases/workloads.ts";
 import { writingCases } from "./kubectl-cases/writing.ts";
 import { findKubectls, Kubectl, type KubectlCase } from "./kubectl-client.ts";
 
-const promised = [36, 32];
+const promised = [37, 36, 32];
 
 const { found, absent } = obstacle === undefined ? await findKubectls() : { found: [], absent: "" };
 if (obstacle === undefined) {

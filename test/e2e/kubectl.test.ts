@@ -1,4 +1,5 @@
 /** The commands of kubectl. */
+import { kubernetesTag } from "../../src/api/index.ts";
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,7 +34,7 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
     expect(table).toMatch(/web-\S+\s+1\/1\s+Running\s+0\s+\d+s\s+10\.42\.0\.\d+/);
     expect(await cluster.must(["get", "all"])).toContain("deployment.apps/web");
     expect(await cluster.must(["get", "deploy", "web", "-o", "yaml"])).toContain("kind: Deployment");
-    expect(await cluster.must(["get", "nodes"])).toMatch(/Ready\s+control-plane\s+\d+s\s+v1\.36/);
+    expect(await cluster.must(["get", "nodes"])).toMatch(/Ready\s+control-plane\s+\d+s\s+v1\.\d+/);
     expect(await cluster.must(["get", "ns", "-o", "name"])).toContain("namespace/kube-system");
   });
 
@@ -102,7 +103,7 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
     expect(await cluster.must(["explain", "deployment.spec.strategy"])).toContain("rollingUpdate");
     expect(await cluster.must(["api-resources"])).toMatch(/deployments\s+deploy\s+apps\/v1\s+true\s+Deployment/);
     expect(await cluster.must(["api-versions"])).toContain("discovery.k8s.io/v1");
-    expect(await cluster.must(["version"])).toContain("Server Version: v1.36");
+    expect(await cluster.must(["version"])).toContain(`Server Version: ${kubernetesTag}`);
   });
 
   test("run, wait, logs, logs -f, exec with and without a terminal, exit codes", async () => {

@@ -61,9 +61,9 @@ const { resourceReferences }: typeof import("../../src/api/client/index.ts") = a
 
 test("the kind is served with its columns, validated, and readable by the role view", async () => {
   await using cluster = await startCluster({ controllers: true });
-  const path = "/apis/scheduling.k8s.io/v1alpha2/namespaces/default/workloads";
+  const path = "/apis/scheduling.k8s.io/v1beta1/namespaces/default/workloads";
   const spec = { podGroupTemplates: [{ name: "workers", schedulingPolicy: { basic: {} } }] };
-  const object = { apiVersion: "scheduling.k8s.io/v1alpha2", kind: "Workload", metadata: { name: "training" } };
+  const object = { apiVersion: "scheduling.k8s.io/v1beta1", kind: "Workload", metadata: { name: "training" } };
   expect(await cluster.api.call("POST", path, { ...object, spec: { podGroupTemplates: [] } })).toMatchObject({
     code: 422,
   });

@@ -44,7 +44,7 @@ interface DiscoveredVersion {
   readonly resources: readonly DiscoveredResource[];
 }
 
-function versionsOf({ items }: APIGroupDiscoveryList): DiscoveredVersion[] {
+function versionsOf({ items = [] }: APIGroupDiscoveryList): DiscoveredVersion[] {
   return items.flatMap(({ metadata: { name: group = "" }, versions = [] }) =>
     versions.map(({ version = "", freshness, resources = [] }) => ({
       group,
@@ -53,13 +53,13 @@ function versionsOf({ items }: APIGroupDiscoveryList): DiscoveredVersion[] {
       resources: resources.map((resource) => ({
         group,
         version,
-        plural: resource.resource,
+        plural: resource.resource ?? "",
         kind: resource.responseKind?.kind ?? "",
         namespaced: resource.scope === "Namespaced",
-        singular: resource.singularResource,
+        singular: resource.singularResource ?? "",
         shortNames: resource.shortNames ?? [],
         categories: resource.categories ?? [],
-        verbs: resource.verbs,
+        verbs: resource.verbs ?? [],
       })),
     })),
   );

@@ -58,7 +58,7 @@ export { resourceClaims } from "./resource/v1/resourceclaim.ts";
 export { resourceClaimTemplates } from "./resource/v1/resourceclaimtemplate.ts";
 export { resourceSlices } from "./resource/v1/resourceslice.ts";
 export { priorityClasses } from "./scheduling/v1/priorityclass.ts";
-export { podGroups } from "./scheduling/v1alpha2/podgroup.ts";
+export { podGroups } from "./scheduling/v1beta1/podgroup.ts";
 export { csiDrivers } from "./storage/v1/csidriver.ts";
 export { csiNodes } from "./storage/v1/csinode.ts";
 export { csiStorageCapacities } from "./storage/v1/csistoragecapacity.ts";

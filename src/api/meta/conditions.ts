@@ -1,8 +1,8 @@
 /** Conditions of a status. Functions return new lists. `lastTransitionTime` changes only when `status` changes. */
 
 export interface ConditionLike {
-  type: string;
-  status: string;
+  type?: string;
+  status?: string;
   reason?: string;
   message?: string;
   lastTransitionTime?: string;
@@ -21,9 +21,9 @@ export function isConditionTrue(conditions: readonly ConditionLike[] | undefined
 
 /** Replaces the condition with the same type, or adds `next`. `now` is the time of the change in RFC 3339. */
 export function setCondition<C extends ConditionLike>(conditions: readonly C[] | undefined, next: C, now: string): C[] {
-  const old = findCondition(conditions, next.type);
+  const old = findCondition(conditions, next.type!);
   const lastTransitionTime =
-    old?.status === next.status && old.lastTransitionTime ? old.lastTransitionTime : (next.lastTransitionTime ?? now);
+    old?.lastTransitionTime && old.status === next.status ? old.lastTransitionTime : (next.lastTransitionTime ?? now);
   const stamped = { ...next, lastTransitionTime };
   if (!old) return [...(conditions ?? []), stamped];
   return (conditions ?? []).map((each) => (each.type === next.type ? stamped : each));

@@ -134,7 +134,7 @@ export const mapFields: ReadonlySet<string> = new Set([
   "max",
   "maxLimitRequestRatio",
   "min",
-  "nodeAllocatableResourceMappings",
+  "nodeAllocatableResources",
   "nodeSelector",
   "options",
   "overhead",

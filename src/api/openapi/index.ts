@@ -2,6 +2,7 @@
  * The OpenAPI documents of the API: for v3 an index and one document for each group version, for v2 one document. They
  * are derived from the resource definitions and the type data, made when first requested, and kept as bytes.
  */
+import { kubernetesTag } from "../release.ts";
 import { canonicalJson, fnv1a32 } from "../meta/hash.ts";
 import type { ResourceDefinition } from "../kinds/resource-definition.ts";
 import { typeDataText } from "../schema/type-data.ts";
@@ -41,7 +42,7 @@ const FORMAT = 4;
  */
 export function buildOpenApiV3(
   resources: readonly ResourceDefinition[],
-  version = "v1.36.0",
+  version = kubernetesTag,
   documents = new Map<string, OpenApiDocument>(),
 ): OpenApiV3 {
   const contents = new Map([...contentsByPath(resources)].toSorted(([a], [b]) => (a < b ? -1 : 1)));
@@ -75,7 +76,7 @@ export function buildOpenApiV3(
  */
 export function buildOpenApiV2(
   resources: readonly ResourceDefinition[],
-  version = "v1.36.0",
+  version = kubernetesTag,
   known = new Map<string, OpenApiV2Part>(),
 ): OpenApiV2 {
   const groupVersions = groupVersionsOf(resources);

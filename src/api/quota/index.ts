@@ -82,7 +82,7 @@ const devicesMax = 32;
 /** Counts devices by class. If a request has alternatives, the one with the most devices counts. */
 function addDevices(usage: Map<string, Quantity>, { spec }: ResourceClaim): void {
   const totals = new Map<string, number>();
-  for (const { exactly, firstAvailable = [] } of spec.devices?.requests ?? []) {
+  for (const { exactly, firstAvailable = [] } of spec?.devices?.requests ?? []) {
     const options: readonly ExactDeviceRequest[] = exactly ? [exactly] : firstAvailable;
     for (const [className, alike] of Map.groupBy(options, (each) => each.deviceClassName)) {
       const counts = alike.map((each) => (each.allocationMode === "All" ? devicesMax : (each.count ?? 1)));

@@ -207,6 +207,7 @@ const SCALARS: Readonly<Record<string, Scalar>> = {
   bytes: "bytes",
   "interface{}": "json",
   "types.UID": "string",
+  "types.NodeName": "string",
   "meta/v1.Time": "time",
   "meta/v1.MicroTime": "microTime",
   "meta/v1.Duration": "duration",

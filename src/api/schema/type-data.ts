@@ -19,6 +19,8 @@ export interface FieldData {
   readonly mapKeys?: readonly string[];
   readonly mapType?: string;
   readonly default?: unknown;
+  /** The feature gate of the field, if upstream has it off by default. */
+  readonly gate?: string;
 }
 
 export interface TypeData {

@@ -96,8 +96,8 @@ export function title(field: string): string {
 }
 
 interface ConditionLike {
-  readonly type: string;
-  readonly status: string;
+  readonly type?: string;
+  readonly status?: string;
   readonly reason?: string;
   readonly message?: string;
   readonly lastTransitionTime?: string;
@@ -105,8 +105,8 @@ interface ConditionLike {
 
 export function conditionTable(conditions: readonly ConditionLike[] | undefined, nowMs: number): Block {
   const rows = (conditions ?? []).map((each) => [
-    each.type,
-    each.status,
+    each.type ?? "",
+    each.status ?? "",
     each.lastTransitionTime ? formatAge(each.lastTransitionTime, nowMs) : "",
     each.reason ?? "",
     each.message ?? "",

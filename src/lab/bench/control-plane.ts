@@ -134,7 +134,7 @@ async function serve({ world, limits }: ControlPlaneOptions, { storage }: Member
     nodePortRange: { first: 30_000, last: 32_767 },
     advertise: { addresses: [], port: 6443 },
     version: {
-      ...{ major: "1", minor: "36", gitVersion: "v1.36.0", gitCommit: "", gitTreeState: "clean", buildDate: "" },
+      ...{ major: "1", minor: "37", gitVersion: "v1.37.2", gitCommit: "", gitTreeState: "clean", buildDate: "" },
       ...{ goVersion: "", compiler: "bun", platform: "linux" },
     },
     kubelet: { request: noKubelet, upgrade: noKubelet },

@@ -1,4 +1,5 @@
 /** The API objects of a hollow node. Pure. */
+import { kubernetesTag } from "../../api/index.ts";
 import { formatMicroTime, formatTime } from "../../api/index.ts";
 import type { Lease } from "../../api/types/coordination.v1.ts";
 import type { Node, NodeCondition, Taint } from "../../api/types/core.v1.ts";
@@ -42,7 +43,7 @@ export function nodeObject({ name, labels, taints, resources }: HollowNode, nowM
       nodeInfo: {
         ...{ machineID: "", systemUUID: "", bootID: "", kernelVersion: "", osImage: "", kubeProxyVersion: "" },
         containerRuntimeVersion: "hollow://1",
-        kubeletVersion: "v1.36.0",
+        kubeletVersion: kubernetesTag,
         operatingSystem: "linux",
         architecture: "amd64",
       },

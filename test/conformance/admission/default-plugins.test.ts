@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { enabledPlugins } from "../../../src/apiserver/admission/enabled-plugins.ts";
 import { allPlugins } from "../../../src/apiserver/admission/index.ts";
 import type { PluginContext } from "../../../src/apiserver/admission/plugin.ts";
-import upstream from "../../testdata/admission/upstream-plugins.json";
+import upstream from "../../testdata/upstream.json";
 
 /** On by default upstream and not a plugin here, with the reason. */
 const absent: Readonly<Record<string, string>> = {
@@ -30,16 +30,16 @@ const own = enabledPlugins(allPlugins(context as unknown as PluginContext), { en
 );
 
 test("each plugin that upstream has on by default is on, or absent for a reason", () => {
-  const missing = upstream.onByDefault.filter((name) => !own.includes(name));
+  const missing = upstream.admissionPlugins.filter((name) => !own.includes(name));
   expect(missing.sort()).toEqual(Object.keys(absent).sort());
 });
 
 test("each further plugin has a reason", () => {
-  const further = own.filter((name) => !upstream.onByDefault.includes(name));
+  const further = own.filter((name) => !upstream.admissionPlugins.includes(name));
   expect(further.sort()).toEqual(Object.keys(additional).sort());
 });
 
 test("plugins run in upstream's order", () => {
-  const shared = own.filter((name) => upstream.onByDefault.includes(name));
-  expect(shared).toEqual(upstream.onByDefault.filter((name) => own.includes(name)));
+  const shared = own.filter((name) => upstream.admissionPlugins.includes(name));
+  expect(shared).toEqual(upstream.admissionPlugins.filter((name) => own.includes(name)));
 });

@@ -1,4 +1,5 @@
 /** Discovery, explain, get in all its formats, describe, events. */
+import { kubernetesRelease } from "../../../src/api/index.ts";
 import { expect } from "bun:test";
 import type { KubectlCase } from "../kubectl-client.ts";
 import { busyboxImage } from "../images.ts";
@@ -25,7 +26,10 @@ export const readingCases: readonly KubectlCase[] = [
         string,
         { minor: string; gitVersion: string }
       >;
-      expect([parseInt(clientVersion!.minor, 10), serverVersion!.minor]).toEqual([k.minor, "36"]);
+      expect([parseInt(clientVersion!.minor, 10), serverVersion!.minor]).toEqual([
+        k.minor,
+        String(kubernetesRelease.minor),
+      ]);
       expect(await k.must("cluster-info")).toMatch(/control plane.* is running at .*https:\/\/127\.0\.0\.1:6443/);
       expect(await k.must("get --raw /readyz")).toBe("ok");
     },

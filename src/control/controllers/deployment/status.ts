@@ -14,7 +14,7 @@ export interface StatusFacts {
 }
 
 type Conditions = readonly DeploymentCondition[];
-type NewCondition = Pick<DeploymentCondition, "type" | "status" | "reason" | "message">;
+type NewCondition = Required<Pick<DeploymentCondition, "type" | "status" | "reason" | "message">>;
 
 export function hasDeadline(deployment: Deployment): boolean {
   const seconds = deployment.spec?.progressDeadlineSeconds;
@@ -152,7 +152,7 @@ export function pauseConditions(deployment: Deployment, conditions: Conditions, 
 function replicaFailure({ current, all }: StatusFacts): NewCondition | undefined {
   const failureOf = (of: ReplicaSet | undefined) => findCondition(of?.status?.conditions, "ReplicaFailure");
   const failure = failureOf(current) ?? all.map(failureOf).find((each) => each !== undefined);
-  return failure && condition("ReplicaFailure", failure.status, failure.reason ?? "", failure.message ?? "");
+  return failure && condition("ReplicaFailure", failure.status ?? "", failure.reason ?? "", failure.message ?? "");
 }
 
 export function condition(type: string, status: string, reason: string, message: string): NewCondition {

@@ -1,7 +1,7 @@
 /** Keeps the number of pods and the status of ReplicaSets, and of ReplicationControllers, which came before them. */
 import { controllerOf } from "../../../api/index.ts";
 import type { ReplicaSet, ReplicaSetStatus } from "../../../api/types/apps.v1.ts";
-import type { Pod, ReplicationController } from "../../../api/types/core.v1.ts";
+import type { Pod, ReplicationController, ReplicationControllerStatus } from "../../../api/types/core.v1.ts";
 import { resourceReferences, type ResourceReference } from "../../../api/client/index.ts";
 import { defineController, eventPermission, watch, type ControllerDescriptor } from "../controller.ts";
 import { byControllerUid, controllerUidIndex, indexPods } from "../shared/pods.ts";
@@ -36,7 +36,7 @@ export const replicationController = replicatedController("replication-controlle
     ...controller,
     spec: { ...controller.spec, selector: { matchLabels: controller.spec?.selector ?? {} } },
   }),
-  statusOf: ({ terminatingReplicas: _unknown, ...status }) => status,
+  statusOf: ({ terminatingReplicas: _unknown, ...status }) => status as ReplicationControllerStatus,
 });
 
 function replicatedController<T extends Replicated>(

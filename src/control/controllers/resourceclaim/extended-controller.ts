@@ -46,7 +46,7 @@ export const extendedResourceClaims = defineController({
     return {
       watches: [
         watch(classes, ({ metadata, spec }) =>
-          podsWith([spec.extendedResourceName ?? "", `deviceclass.resource.kubernetes.io/${metadata.name}`]),
+          podsWith([spec?.extendedResourceName ?? "", `deviceclass.resource.kubernetes.io/${metadata.name}`]),
         ),
         watch(nodes, (node) => podsWith(resourcesOfNode(node))),
       ],

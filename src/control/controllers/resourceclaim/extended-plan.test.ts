@@ -24,7 +24,7 @@ function planned(initContainers: readonly Container[], containers: readonly Cont
   const classes = [gpu, nic].filter((each) => names.has(each)).map((each) => [each, each.split("/")[1]!] as const);
   const { claim, mappings } = planExtendedClaim(pod, new Map(classes));
   return {
-    requests: claim.spec.devices!.requests!.map(({ name, exactly }) => {
+    requests: claim.spec!.devices!.requests!.map(({ name, exactly }) => {
       return `${name}: ${exactly!.deviceClassName} × ${exactly!.count}`;
     }),
     uses: mappings.map(({ containerName, requestName }) => `${containerName}: ${requestName}`),

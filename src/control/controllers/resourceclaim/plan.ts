@@ -21,7 +21,7 @@ export function claimFromTemplate(
   template: ResourceClaimTemplate,
 ): ResourceClaim {
   const { name: podName = "", namespace, uid = "" } = pod.metadata;
-  const { labels, annotations } = template.spec.metadata ?? {};
+  const { labels, annotations } = template.spec?.metadata ?? {};
   const owner = { apiVersion: "v1", kind: "Pod", name: podName, uid, controller: true, blockOwnerDeletion: true };
   return {
     metadata: {
@@ -33,7 +33,7 @@ export function claimFromTemplate(
       // The scheduler would add this finalizer a moment later.
       finalizers: [deviceFinalizer],
     },
-    spec: template.spec.spec,
+    spec: template.spec?.spec ?? {},
   };
 }
 

@@ -98,5 +98,5 @@ function newRevision<T extends RevisionedWorkload>(
 }
 
 function byNumber(a: ControllerRevision, b: ControllerRevision): number {
-  return a.revision - b.revision || (a.metadata.name! < b.metadata.name! ? -1 : 1);
+  return (a.revision ?? 0) - (b.revision ?? 0) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
 }

@@ -50,12 +50,12 @@ function configuration({ spec }: ResourceClaim, picked: readonly PickedDevice[])
   const options = [...new Set(picked.map(({ option }) => option))];
   const byClass = Map.groupBy(options, ({ deviceClass }) => deviceClass);
   const ofClasses = [...byClass].flatMap(([deviceClass, users]) =>
-    (deviceClass.spec.config ?? []).map((each): DeviceAllocationConfiguration => {
+    (deviceClass.spec?.config ?? []).map((each): DeviceAllocationConfiguration => {
       return { source: "FromClass", requests: users.map(({ name }) => name), ...each };
     }),
   );
   const isMeant = (names: readonly string[]) => options.some((each) => each.names.some((name) => names.includes(name)));
-  const ofClaim = (spec.devices?.config ?? []).flatMap((each): DeviceAllocationConfiguration[] => {
+  const ofClaim = (spec?.devices?.config ?? []).flatMap((each): DeviceAllocationConfiguration[] => {
     return !each.requests?.length || isMeant(each.requests) ? [{ source: "FromClaim", ...each }] : [];
   });
   return [...ofClasses, ...ofClaim];

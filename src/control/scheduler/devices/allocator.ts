@@ -102,7 +102,7 @@ function optionsOf(
   facts: DeviceFacts,
 ): readonly (readonly RequestOption[])[] {
   const claimName = `claim ${namespace}/${name}`;
-  const requests = (spec.devices?.requests ?? []).map(({ name: request, exactly, firstAvailable = [] }) => {
+  const requests = (spec?.devices?.requests ?? []).map(({ name: request, exactly, firstAvailable = [] }) => {
     const where = (own: string) => `${claimName}, request ${own}`;
     if (exactly) return [prepareOption(exactly, [request], where(request), pools, facts)];
     return firstAvailable.map((each) => {
@@ -135,7 +135,7 @@ function prepareOption(
     return known.get(device);
   };
   const look = (device: PooledDevice) => {
-    const byClass = select(deviceClass.spec.selectors, device);
+    const byClass = select(deviceClass.spec?.selectors, device);
     if (typeof byClass === "string") throw new AllocationError(`${where}: class ${className}: ${byClass}`);
     const byRequest = byClass && select(ask.selectors, device);
     if (typeof byRequest === "string") throw new AllocationError(`${where}: ${byRequest}`);
@@ -234,7 +234,7 @@ class Search {
     const { claim, option, device } = next;
     if (!this.#hasCapacity(next) || hasUntoleratedTaint(device.device.taints, option.ask.tolerations)) return false;
     const { metadata, spec } = this.#claims[claim]!;
-    const { constraints = [] } = spec.devices ?? {};
+    const { constraints = [] } = spec?.devices ?? {};
     if (constraints.length === 0) return true;
     const others = this.#picked.filter((each) => each.claim === claim).map(forConstraint);
     if (constraints.every((each) => isAllowed(each, others, forConstraint(next)))) return true;

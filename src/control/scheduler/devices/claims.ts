@@ -47,7 +47,7 @@ export function whyResourceClaimsBlock(pod: Pod, devices: DeviceLister): string 
       const users = claim.status.reservedFor ?? [];
       if (users.length >= consumersMax && !isReservedFor(claim, pod)) return "resourceclaim in use";
     } else {
-      const missing = missingClass(claim.spec.devices?.requests ?? [], devices);
+      const missing = missingClass(claim.spec?.devices?.requests ?? [], devices);
       if (missing !== undefined) return missing;
     }
   }

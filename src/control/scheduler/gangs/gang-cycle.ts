@@ -63,7 +63,7 @@ export class GangCycle {
     if (awaitsVictims(members, cluster)) return undefined;
     const disruptedWith = (victim: PodInfo): readonly PodInfo[] => {
       const key = groupKey(victim.pod);
-      const isTogether = key !== undefined && groups.group(key)?.spec.disruptionMode === "PodGroup";
+      const isTogether = key !== undefined && groups.group(key)?.spec.disruptionMode?.all !== undefined;
       return isTogether ? groups.members(key).map((each) => cluster.podInfo(each)) : [victim];
     };
     const reserve = (info: PodInfo, nodeName: string) => {

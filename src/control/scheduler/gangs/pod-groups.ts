@@ -1,6 +1,6 @@
 /** Gangs: pods of a PodGroup that are scheduled together or not at all (KEP-4671). Pure. */
 import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodGroup } from "../../../api/types/scheduling.v1alpha2.ts";
+import type { PodGroup } from "../../../api/types/scheduling.v1beta1.ts";
 import type { PluginName } from "../plugins/plugin.ts";
 
 export interface PodGroupLister {

@@ -44,7 +44,7 @@ const sum = (total: number, each: number): number => total + each;
 
 /** By `request/alternative`. */
 function pointsOf({ spec }: ResourceClaim): ReadonlyMap<string, number> {
-  const requests = spec.devices?.requests ?? [];
+  const requests = spec?.devices?.requests ?? [];
   return new Map(
     requests.flatMap(({ name, firstAvailable = [] }) =>
       firstAvailable.map((each, at) => [`${name}/${each.name}`, alternativesMax - at] as const),

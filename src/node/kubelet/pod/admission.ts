@@ -33,6 +33,8 @@ const safeSysctls: ReadonlySet<string> = new Set([
   "net.ipv4.tcp_keepalive_probes",
   "net.ipv4.tcp_rmem",
   "net.ipv4.tcp_wmem",
+  "net.ipv4.tcp_slow_start_after_idle",
+  "net.ipv4.tcp_notsent_lowat",
 ]);
 
 export function admitPod({ pod, others, allocatable, pressure }: AdmissionInput): Refusal | undefined {

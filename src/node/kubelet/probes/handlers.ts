@@ -1,4 +1,5 @@
 /** The handlers that probes and lifecycle hooks share: exec, httpGet, tcpSocket, grpc and sleep. */
+import { kubernetesRelease } from "../../../api/index.ts";
 import type {
   Container,
   ExecAction,
@@ -132,7 +133,7 @@ export function httpRequestOf(action: HTTPGetAction, { container, podIp, timeout
   const given = action.httpHeaders ?? [];
   const has = (name: string) => given.some((each) => each.name.toLowerCase() === name);
   const defaults = [
-    { name: "User-Agent", value: "kube-probe/1.36" },
+    { name: "User-Agent", value: `kube-probe/${kubernetesRelease.major}.${kubernetesRelease.minor}` },
     { name: "Accept", value: "*/*" },
   ].filter(({ name }) => !has(name.toLowerCase()));
   return { url, headers: [...given, ...defaults], timeoutMs };

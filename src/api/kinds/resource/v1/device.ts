@@ -1,8 +1,7 @@
 /** The rules for the devices of a ResourceSlice: attributes, capacity, counters and taints. */
 import { invalidEach, validateDns1123Label, validateOneOf, validateQualifiedName } from "../../../meta/checks.ts";
 import { byteLength, checkLabelValue } from "../../../meta/names.ts";
-import { compareQuantities, parseQuantity, zeroQuantity } from "../../../meta/quantity.ts";
-import { fieldNotFound, forbiddenField, invalidValue, required, tooLong, tooMany } from "../../../meta/status.ts";
+import { forbiddenField, invalidValue, required, tooLong, tooMany } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import type { Device, DeviceAttribute, DeviceCounterConsumption, DeviceTaint } from "../../../types/resource.v1.ts";
 import { validateBindingConditions } from "./binding.ts";
@@ -52,7 +51,6 @@ export function validateDevice(device: Device, path: string): FieldError[] {
       keyOf: ({ counterSet }) => counterSet,
     }),
     ...validateBindingConditions(device, path),
-    ...validateMappings(device, `${path}.nodeAllocatableResourceMappings`),
   ];
 }
 
@@ -109,23 +107,4 @@ export function validateCounters(counters: object, path: string): FieldError[] {
   if (names.length === 0) return [required(path)];
   if (names.length > countersMax) return [tooMany(path, names.length, countersMax)];
   return names.flatMap((name) => validateDns1123Label(name, path));
-}
-
-/** Mappings say how much CPU, memory and other resources of the node a device uses. */
-function validateMappings({ nodeAllocatableResourceMappings = {}, capacity = {} }: Device, path: string): FieldError[] {
-  return Object.entries(nodeAllocatableResourceMappings).flatMap(([resource, mapping]) => {
-    const at = `${path}[${resource}]`;
-    const { allocationMultiplier: factor, capacityKey } = mapping;
-    const isNative = !resource.includes("/") || resource.includes("kubernetes.io/");
-    const errors = isNative ? [] : [invalidValue(at, resource, "must be a node allocatable resource name")];
-    if (factor !== undefined && compareQuantities(parseQuantity(factor), zeroQuantity) <= 0) {
-      errors.push(invalidValue(`${at}.allocationMultiplier`, factor, "must be positive"));
-    }
-    if (capacityKey === "") {
-      errors.push(invalidValue(`${at}.capacityKey`, "", "capacityKey must not be an empty string"));
-    } else if (capacityKey !== undefined && !Object.hasOwn(capacity, capacityKey)) {
-      errors.push(fieldNotFound(`${at}.capacityKey`, capacityKey));
-    }
-    return errors;
-  });
 }

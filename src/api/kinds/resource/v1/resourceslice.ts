@@ -23,11 +23,6 @@ export const resourceSlices = defineResource<ResourceSlice>({
   plural: "resourceslices",
   namespaced: false,
   hasGeneration: true,
-  defaults: ({ spec }) => {
-    for (const { nodeAllocatableResourceMappings = {} } of spec?.devices ?? []) {
-      for (const mapping of Object.values(nodeAllocatableResourceMappings)) mapping.allocationMultiplier ??= "1";
-    }
-  },
   prepareForCreate: (slice, { nowMs }) => datedTaints(slice, nowMs),
   prepareForUpdate: (next, _old, { nowMs }) => datedTaints(next, nowMs),
   validate: ({ spec }) => validateSpec(spec ?? ({} as ResourceSliceSpec), "spec"),

@@ -27,7 +27,7 @@ const isDeviceResource = (name: string): boolean =>
 /** If several classes have the name, the newest wins, as upstream. */
 export function classOfResource(name: string, classes: Iterable<DeviceClass>): DeviceClass | undefined {
   const own = name.startsWith(classPrefix) ? name.slice(classPrefix.length) : undefined;
-  const named = [...classes].filter((each) => each.spec.extendedResourceName === name || each.metadata.name === own);
+  const named = [...classes].filter((each) => each.spec?.extendedResourceName === name || each.metadata.name === own);
   const age = ({ metadata }: DeviceClass) => metadata.creationTimestamp ?? "";
   return named.sort((a, b) =>
     age(a) === age(b) ? compare(a.metadata.name!, b.metadata.name!) : compare(age(b), age(a)),

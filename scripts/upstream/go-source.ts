@@ -1,6 +1,6 @@
 /**
  * Reads facts out of Kubernetes' Go type declarations: type, field and constant names, struct tags and `+markers`.
- * It is a line reader, not a Go parser: it relies on gofmt's layout, and `generate-type-data.ts` checks what it finds
+ * It is a line reader, not a Go parser: it relies on gofmt's layout, and `type-data.ts` checks what it finds
  * against the packages' own protobuf definitions. Comments other than markers are never kept.
  */
 

@@ -1,0 +1,44 @@
+/**
+ * Makes all that follows from the release in src/api/release.ts, and tests the result (docs/kubernetes-versions.md).
+ *
+ *   npm run upstream
+ */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readFacts } from "./upstream/facts.ts";
+import { downloadModules } from "./upstream/modules.ts";
+import { generateTypeData } from "./upstream/type-data.ts";
+
+const root = join(import.meta.dir, "..");
+
+/** The types are printed by a second process, because this one has loaded the type data that it replaces. */
+async function writeTypes(): Promise<void> {
+  const { generateTypes } = await import("./upstream/types.ts");
+  const files = generateTypes();
+  const dir = join(root, "src/api/types");
+  rmSync(dir, { recursive: true });
+  mkdirSync(dir);
+  for (const [file, text] of files) writeFileSync(join(dir, file), text);
+}
+
+function runBun(words: readonly string[], env: Readonly<Record<string, string>> = {}): void {
+  const { exitCode } = Bun.spawnSync([process.execPath, ...words], {
+    cwd: root,
+    env: { ...process.env, ...env },
+    stdio: ["ignore", "inherit", "inherit"],
+  });
+  if (exitCode !== 0) process.exit(exitCode);
+}
+
+async function main(): Promise<void> {
+  const locate = await downloadModules();
+  const facts = readFacts(locate);
+  writeFileSync(join(root, "test/testdata/upstream.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
+  writeFileSync(join(root, "src/api/data/kubernetes-types.jsonl"), generateTypeData(locate, facts.featureGates.off));
+  runBun([import.meta.path, "--types"]);
+  runBun(["scripts/build-descriptions.ts"]);
+  const tests = ["test/api-fixtures.test.ts"];
+  runBun(["test", "--timeout", "60000", ...tests], { KUBUN_FIXTURES: locate("api/testdata/HEAD") });
+}
+
+await (process.argv.includes("--types") ? writeTypes() : main());

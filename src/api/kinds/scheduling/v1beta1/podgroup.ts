@@ -1,0 +1,58 @@
+import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
+import { invalidValue } from "../../../meta/status.ts";
+import type { FieldError } from "../../../meta/status.ts";
+import { validateConditions } from "../../../meta/validate-conditions.ts";
+import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
+import type { PodGroup, PodGroupSchedulingPolicy } from "../../../types/scheduling.v1beta1.ts";
+
+/** Pods that name a PodGroup in `spec.schedulingGroup` are scheduled together: at least `minCount` of them, or none. */
+export const podGroups = defineResource<PodGroup>({
+  group: "scheduling.k8s.io",
+  version: "v1beta1",
+  kind: "PodGroup",
+  plural: "podgroups",
+  namespaced: true,
+  subresources: [statusSubresource("PodGroup")],
+  hasGeneration: true,
+  ...separateStatus,
+  defaults: ({ spec }) => {
+    if (spec) spec.disruptionMode ??= { single: {} };
+  },
+  allowsUnconditionalUpdate: false,
+  validate: ({ spec }) => [
+    ...validatePolicy(spec?.schedulingPolicy ?? {}, "spec.schedulingPolicy"),
+    ...validateChoice(spec?.disruptionMode ?? { single: {} }, ["single", "all"], "spec.disruptionMode"),
+  ],
+  validateUpdate: (next, old) => validateImmutable(withoutCount(next), withoutCount(old), "spec"),
+  validateStatusUpdate: ({ status }) => validateConditions(status?.conditions, "status.conditions"),
+  columns: [
+    nameColumn,
+    textColumn("Policy", "Scheduling policy of the pods", ({ spec }) =>
+      spec?.schedulingPolicy?.gang ? `gang of ${spec.schedulingPolicy.gang.minCount}` : "basic",
+    ),
+    ageColumn,
+  ],
+});
+
+/** The size of a gang is the only part of the spec that can change. */
+function withoutCount({ spec }: PodGroup) {
+  return spec?.schedulingPolicy?.gang ? { ...spec, schedulingPolicy: { gang: {} } } : spec;
+}
+
+function validatePolicy(policy: PodGroupSchedulingPolicy, path: string): FieldError[] {
+  const { gang } = policy;
+  const errors = validateChoice(policy, ["basic", "gang"], path);
+  if (errors.length > 0 || !gang || gang.minCount >= 1) return errors;
+  return [invalidValue(`${path}.gang.minCount`, gang.minCount ?? 0, "must be greater than or equal to 1")];
+}
+
+/** Exactly one of the fields must be set. */
+function validateChoice<T extends object>(union: T, fields: readonly (keyof T & string)[], path: string): FieldError[] {
+  const count = fields.filter((field) => union[field] !== undefined).length;
+  if (count === 1) return [];
+  const list = fields.map((field) => `\`${field}\``).join(", ");
+  return [
+    invalidValue(path, count > 1 ? `{${list}}` : "", `must specify ${count > 1 ? "exactly " : ""}one of: ${list}`),
+  ];
+}
