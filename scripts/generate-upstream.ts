@@ -5,11 +5,13 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { kubernetesRelease, kubernetesTag } from "../src/api/release.ts";
 import { readFacts } from "./upstream/facts.ts";
 import { downloadModules } from "./upstream/modules.ts";
 import { generateTypeData } from "./upstream/type-data.ts";
 
 const root = join(import.meta.dir, "..");
+const modules = "kubernetes api apimachinery apiserver apiextensions-apiserver kube-aggregator metrics".split(" ");
 
 /** The types are printed by a second process, because this one has loaded the type data that it replaces. */
 async function writeTypes(): Promise<void> {
@@ -31,13 +33,13 @@ function runBun(words: readonly string[], env: Readonly<Record<string, string>> 
 }
 
 async function main(): Promise<void> {
-  const locate = await downloadModules();
-  const facts = readFacts(locate);
+  const locate = await downloadModules(kubernetesTag, modules);
+  const facts = readFacts(locate, await downloadModules(`v1.${kubernetesRelease.minor - 1}.0`, ["api"]));
   writeFileSync(join(root, "test/testdata/upstream.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
   writeFileSync(join(root, "src/api/data/kubernetes-types.jsonl"), generateTypeData(locate, facts.featureGates.off));
   runBun([import.meta.path, "--types"]);
   runBun(["scripts/build-descriptions.ts"]);
-  const tests = ["test/api-fixtures.test.ts"];
+  const tests = ["test/api-fixtures.test.ts", "test/upstream.test.ts", "test/conformance/admission"];
   runBun(["test", "--timeout", "60000", ...tests], { KUBUN_FIXTURES: locate("api/testdata/HEAD") });
 }
 

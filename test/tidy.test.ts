@@ -34,7 +34,7 @@ const layers: Record<string, readonly string[]> = {
   "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/base"],
   apiserver: [
     ...["apiserver/encryption", "api/crd", "api/policies", "api/routing", "api/cel", "api", "store/mvcc", "lib/base"],
-    "lib/log-file",
+    ...["lib/log-file", "lib/pki"],
   ],
 
   "control/controllers": ["api/client", "api/crd", "api/policies", "api/routing", "api", "lib/acme", "lib/base"],
@@ -42,7 +42,7 @@ const layers: Record<string, readonly string[]> = {
 
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": ["node/network", "lib/linux", "lib/netlink", "lib/base"],
-  "node/kubelet": ["node/runtime", "node/network", "api/client", "api", "lib/linux", "lib/grpc", "lib/base"],
+  "node/kubelet": ["node/runtime", "node/network", "api/client", "api", "lib/linux", "lib/grpc", "lib/pki", "lib/base"],
   "node/proxy": ["api/client", "api", "lib/netlink", "lib/base"],
   "node/policy": ["api/client", "api", "lib/netlink", "lib/base"],
   "node/ingress": ["node/proxy", "api/client", "api/routing", "api", "lib/acme", "lib/http", "lib/base"],

@@ -1,24 +1,14 @@
-/** Upstream's source, as the Go modules of the release in src/api/release.ts. Nothing is compiled. */
+/** Upstream's source, as the Go modules of a release. Nothing is compiled. */
 import { tmpdir } from "node:os";
-import { kubernetesTag } from "../../src/api/release.ts";
 import { findGo } from "../go-programs.ts";
 import { lastLine, run } from "../run.ts";
-
-const modules = [
-  "kubernetes",
-  "api",
-  "apimachinery",
-  "apiserver",
-  "apiextensions-apiserver",
-  "kube-aggregator",
-  "metrics",
-];
 
 /** Maps a path below `k8s.io/`, e.g. `api/core/v1`, to its place on this machine. */
 export type Locate = (path: string) => string;
 
-export async function downloadModules(): Promise<Locate> {
-  const versionOf = (module: string) => (module === "kubernetes" ? kubernetesTag : kubernetesTag.replace("v1", "v0"));
+/** `tag` is that of Kubernetes, e.g. `v1.37.2`. */
+export async function downloadModules(tag: string, modules: readonly string[]): Promise<Locate> {
+  const versionOf = (module: string) => (module === "kubernetes" ? tag : tag.replace("v1", "v0"));
   const names = modules.map((module) => `k8s.io/${module}@${versionOf(module)}`);
   const { code, stdout, stderr } = await run([await findGo(), "mod", "download", "-json", ...names], { cwd: tmpdir() });
   if (code !== 0) throw new Error(`go mod download: ${lastLine(stderr) || stdout}`);
@@ -26,7 +16,7 @@ export async function downloadModules(): Promise<Locate> {
   return (path) => {
     const [module, ...rest] = path.split("/");
     const download = downloads.find(({ Path }) => Path === `k8s.io/${module}`);
-    if (!download) throw new Error(`k8s.io/${module} is not in the list of scripts/upstream/modules.ts`);
+    if (!download) throw new Error(`k8s.io/${module} is not among the downloaded modules`);
     return [download.Dir, ...rest].join("/");
   };
 }

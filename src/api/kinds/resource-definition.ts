@@ -65,6 +65,8 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly validateName?: (name: string) => string[];
   /** If false, an update must contain the resourceVersion that it replaces. Default: true. */
   readonly allowsUnconditionalUpdate?: boolean;
+  /** Whether a PUT creates the object if it does not exist. Default: false. */
+  readonly allowsCreateOnUpdate?: boolean;
   /** Whether metadata.generation is incremented when anything but metadata and status changes. */
   readonly hasGeneration: boolean;
   /**

@@ -29,6 +29,7 @@ export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "count",
   "currentCPUUtilizationPercentage",
   "defaultMode",
+  "defaultUser",
   "deletionGracePeriodSeconds",
   "enableServiceLinks",
   "endPort",
@@ -82,6 +83,7 @@ export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "runAsGroup",
   "runAsNonRoot",
   "runAsUser",
+  "runningInUserNamespace",
   "seLinuxMount",
   "serviceAccountTokenInSecrets",
   "serving",
@@ -103,6 +105,7 @@ export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "timeoutSeconds",
   "tolerationSeconds",
   "ttlSecondsAfterFinished",
+  "user",
   "userNamespaces",
   "x-kubernetes-preserve-unknown-fields",
 ]);

@@ -87,6 +87,8 @@ export interface Field {
   readonly mapKeys: readonly string[];
   readonly mapType: string | undefined;
   readonly default: unknown;
+  /** The feature gate of the field, if upstream has it off by default. */
+  readonly gate?: string | undefined;
 }
 
 export interface StructSource {
@@ -306,6 +308,7 @@ function buildField(data: FieldData): Field {
     pointer,
     optional: !data.required && (data.optional === true || data.omitempty === true),
     omitempty: data.omitempty === true,
+    gate: data.gate,
     number: data.number,
     inline: data.inline === true,
     patchMergeKey: data.patchMergeKey,

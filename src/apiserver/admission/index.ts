@@ -7,6 +7,8 @@ import { alwaysPullImages } from "./plugins/always-pull-images.ts";
 import { certificateApproval, certificateSigning, certificateSubjectRestriction } from "./plugins/certificates.ts";
 import { claimStatusAuthors } from "./plugins/claim-status-authors.ts";
 import { defaultIngressClass, defaultStorageClass } from "./plugins/default-classes.ts";
+import { clusterTrustBundleAttest } from "./plugins/cluster-trust-bundle-attest.ts";
+import { podCertificateChecks } from "./plugins/pod-certificate-checks.ts";
 import { defaultTolerationSeconds } from "./plugins/default-toleration-seconds.ts";
 import { denyServiceExternalIPs } from "./plugins/deny-service-external-ips.ts";
 import { deviceRequests } from "./plugins/device-requests.ts";
@@ -52,7 +54,9 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     runtimeClass(context),
     certificateApproval(context),
     certificateSigning(context),
+    clusterTrustBundleAttest(context),
     certificateSubjectRestriction,
+    podCertificateChecks(context),
     defaultIngressClass(context),
     denyServiceExternalIPs,
     externalIpRanges(context.externalIpRanges),

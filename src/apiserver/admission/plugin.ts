@@ -118,7 +118,7 @@ export interface PluginContext {
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
   readonly metrics: Pick<Metrics, "webhookCalled">;
-  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly clock: Pick<Clock, "monotonicMs" | "now">;
 }
 
 /** The part of a plugin in the file of `--admission-control-config-file`. */

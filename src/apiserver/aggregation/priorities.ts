@@ -31,6 +31,7 @@ const groups: Readonly<Record<string, number>> = {
   "discovery.k8s.io": 16200,
   "resource.k8s.io": 16200,
   "flowcontrol.apiserver.k8s.io": 16100,
+  "storagemigration.k8s.io": 15800,
 };
 
 const versions: Readonly<Record<string, number>> = {

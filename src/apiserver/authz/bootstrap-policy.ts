@@ -81,6 +81,8 @@ export const nodeRules: readonly PolicyRule[] = [
   rule("create delete get patch update", "storage.k8s.io", "csinodes"),
   rule(read, "node.k8s.io", "runtimeclasses"),
   rule("get", "resource.k8s.io", "resourceclaims"),
+  rule(read, "certificates.k8s.io", "clustertrustbundles"),
+  rule("create get list watch", "certificates.k8s.io", "podcertificaterequests"),
 ];
 
 const legacyWorkloads =
@@ -163,13 +165,17 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     paths("get", "/kubun/v1/servers"),
     paths("post", "/kubun/v1/leave /kubun/v1/promotion /kubun/v1/certificates/nodes"),
   ],
-  "system:monitoring": [paths("get", "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*")],
+  "system:monitoring": [
+    paths("get", "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"),
+    rule("get", core, "nodes/metrics"),
+  ],
   "system:service-account-issuer-discovery": [
     paths(
       "get",
       "/.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/",
     ),
   ],
+  "system:cluster-trust-bundle-discovery": [rule(read, "certificates.k8s.io", "clustertrustbundles")],
   "system:auth-delegator": reviews,
   "system:kube-aggregator": [rule(read, core, "endpoints services")],
   "system:heapster": [rule(read, core, "events namespaces nodes pods"), rule(read, "extensions", "deployments")],
@@ -220,7 +226,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     ...reviews,
     rule(read, "storage.k8s.io", "csidrivers csinodes csistoragecapacities volumeattachments"),
     rule(read, core, "namespaces"),
-    rule(read, "resource.k8s.io", "deviceclasses resourceslices"),
+    rule(read, "resource.k8s.io", "deviceclasses devicetaintrules resourceslices"),
     rule(readUpdate, "resource.k8s.io", "resourceclaims"),
     rule("patch update", "resource.k8s.io", "resourceclaims/binding resourceclaims/status"),
     rule("update", core, "pods/finalizers"),
@@ -277,6 +283,7 @@ const clusterBindings: readonly (readonly [string, readonly Subject[], string?])
   ["system:basic-user", [group("system:authenticated")]],
   ["system:public-info-viewer", [group("system:authenticated"), group("system:unauthenticated")]],
   ["system:service-account-issuer-discovery", [group("system:serviceaccounts")]],
+  ["system:cluster-trust-bundle-discovery", [group("system:serviceaccounts")]],
   ["system:node-proxier", [user("system:kube-proxy")]],
   ["system:kube-controller-manager", [user("system:kube-controller-manager")]],
   ["system:kube-dns", [account("kube-dns")]],

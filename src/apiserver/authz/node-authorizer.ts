@@ -179,6 +179,17 @@ const checkSlice: Check = (relations, node, attributes) => {
   return "can only list/watch/deletecollection resourceslices with nodeName field selector";
 };
 
+/** NodeRestriction checks the content of a new request. */
+const checkPodCertificateRequest: Check = (_relations, node, attributes) => {
+  const { verb, fields } = attributes;
+  if (subresourceOf(attributes) !== "") return "nodes may not access the status subresource of PodCertificateRequests";
+  if (verb === "create") return allowed;
+  if (verb !== "list" && verb !== "watch") return `nodes may not ${verb} podcertificaterequests`;
+  return fields?.["spec.nodeName"] === node
+    ? allowed
+    : "can only list/watch podcertificaterequests with nodeName field selector";
+};
+
 const csiNodeVerbs: ReadonlySet<string> = new Set(["get", "create", "update", "patch", "delete"]);
 
 const checks: Readonly<Record<string, Check>> = {
@@ -188,6 +199,7 @@ const checks: Readonly<Record<string, Check>> = {
   nodes: checkNode,
   persistentvolumeclaims: checkClaim,
   persistentvolumes: getReferred("persistentvolumes"),
+  "podcertificaterequests.certificates.k8s.io": checkPodCertificateRequest,
   pods: checkPod,
   "resourceclaims.resource.k8s.io": getReferred("resourceclaims"),
   "resourceslices.resource.k8s.io": checkSlice,

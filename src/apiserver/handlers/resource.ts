@@ -1,5 +1,4 @@
 /** Requests for resources: one handler per verb for all kinds, and the subresources that return their parent. */
-import { cloneJson } from "../../lib/base/index.ts";
 import {
   type KubeObject,
   methodNotAllowed,
@@ -15,10 +14,11 @@ import { checkSegments, type ResourceRequestInfo } from "../request-info.ts";
 import { mainStrategy, statusStrategy, subresourceStrategy, type UpdateStrategy } from "../registry/update-strategy.ts";
 import { applyPatchTo } from "./write/apply.ts";
 import { create } from "./write/create.ts";
-import { decodeObject, isDryRun } from "./write/decode.ts";
+import { isDryRun } from "./write/decode.ts";
 import { deleteCollection, deleteObject } from "./write/delete.ts";
 import { localEncoders, protobufType, watchEncoders } from "./response/encoders.ts";
 import { isApply } from "./write/field-manager.ts";
+import { update } from "./write/update.ts";
 import { list } from "./read/list.ts";
 import { negotiateEncoding, negotiateStream, streamContentTypes } from "./response/negotiate.ts";
 import { pastHandler } from "./read/past.ts";
@@ -117,7 +117,7 @@ const mainHandlers: Readonly<Record<string, (request: ResourceRequest) => Promis
   get,
   list: listObjects,
   watch: watchObjects,
-  update: (request) => update(request, mainStrategy),
+  update: (request) => put(request, mainStrategy),
   patch: (request) => patch(request, mainStrategy),
   delete: deleteObject,
   deletecollection: deleteCollection,
@@ -142,7 +142,7 @@ function handleParentSubresource(request: ResourceRequest, subresource: Subresou
     case "get":
       return get(request);
     case "update":
-      return update(request, strategy);
+      return put(request, strategy);
     case "patch":
       return patch(request, strategy);
     default:
@@ -155,19 +155,9 @@ async function get(request: ResourceRequest): Promise<Response> {
   return answer(request, await parts.registry.get(definition, info), 200);
 }
 
-async function update(request: ResourceRequest, strategy: UpdateStrategy): Promise<Response> {
-  const { parts, context, definition, info } = request;
-  const dryRun = isDryRun(context);
-  const object = await decodeObject(context, definition);
-  checkName(object, info.name);
-  setNamespace(object, definition, info.namespace);
-  const stored = await parts.registry.update(definition, info, () => cloneJson(object), {
-    ...writeRequest(request, dryRun),
-    strategy,
-    // The uid of a PUT distinguishes the object from another one of the same name.
-    preconditions: object.metadata.uid ? { uid: object.metadata.uid } : {},
-  });
-  return answer(request, stored, 200);
+async function put(request: ResourceRequest, strategy: UpdateStrategy): Promise<Response> {
+  const { stored, isCreated } = await update(request, strategy);
+  return answer(request, stored, isCreated ? 201 : 200);
 }
 
 async function patch(request: ResourceRequest, strategy: UpdateStrategy): Promise<Response> {

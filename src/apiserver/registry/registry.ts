@@ -8,7 +8,14 @@
  * Mutating admission comes before the strategy, so that no plugin can set what only the server may set. Validating
  * admission sees the object that would be stored.
  */
-import { alreadyExists, badRequest, invalid, type KubeObject, type ResourceDefinition } from "../../api/index.ts";
+import {
+  alreadyExists,
+  badRequest,
+  dropGatedFields,
+  invalid,
+  type KubeObject,
+  type ResourceDefinition,
+} from "../../api/index.ts";
 import { cloneJson, type DeepReadonly, type World } from "../../lib/base/index.ts";
 import type { LeaderKey } from "../../store/mvcc/index.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
@@ -122,6 +129,7 @@ export class Registry extends ObjectStore {
   ): Promise<StoredObject | undefined> {
     const { nowMs, user, warn, size } = request;
     setCreationMetadata(object, { definition, nowMs, uid: this.#world.random.uuid() });
+    for (const text of dropGatedFields(definition, object, undefined)) warn(text);
     definition.prepareForCreate?.(object, { nowMs, ...user });
     const creation = { what: "create", next: object, old: undefined } as const;
     const validation = this.#large.validate(definition, size.bytes, creation);

@@ -1,5 +1,6 @@
 /** How an update of an object, its status or another subresource is prepared and validated. Pure. */
 import {
+  dropGatedFields,
   invalid,
   invalidValue,
   modifiedConflict,
@@ -93,10 +94,11 @@ export function completeUpdate(
   definition: ResourceDefinition,
   next: KubeObject,
   old: KubeObject,
-  { strategy, user, nowMs }: Preparation,
+  { strategy, user, nowMs, warn }: Preparation,
 ): void {
   setUpdateMetadata(next, old);
   strategy.prepare?.(definition, next, old, { nowMs, ...user });
+  for (const text of dropGatedFields(definition, next, old)) warn(text);
   if (definition.hasGeneration && !strategy.keepsGeneration)
     next.metadata.generation = nextGeneration(definition, next, old);
 }

@@ -4,6 +4,7 @@
  */
 export { bootstrapSigner, tokenCleaner } from "./bootstrap-tokens/controller.ts";
 export { certificateApprover, certificateCleaner, certificateSigner } from "./certificates/controller.ts";
+export { podCertificateRequestCleaner } from "./certificates/pod-request-cleaner.ts";
 export { clusterDnsController } from "./cluster-dns/controller.ts";
 export { clusterRoleAggregationController } from "./clusterrole-aggregation/controller.ts";
 export { cronJobController } from "./cronjob/controller.ts";
@@ -11,6 +12,7 @@ export { customResourceDefinitionController } from "./customresourcedefinition/c
 export { daemonSetController } from "./daemonset/controller.ts";
 export { deploymentController } from "./deployment/controller.ts";
 export { deviceTaintController } from "./device-taints/controller.ts";
+export { deviceTaintRuleController } from "./device-taints/rule-controller.ts";
 export { endpointsController } from "./endpoints/controller.ts";
 export { endpointSliceController } from "./endpointslice/controller.ts";
 export { endpointSliceMirroringController } from "./endpointslicemirroring/controller.ts";
@@ -33,6 +35,7 @@ export { podGarbageCollector } from "./pod-gc/controller.ts";
 export { disruptionController } from "./poddisruptionbudget/controller.ts";
 export { replicaSetController, replicationController } from "./replicaset/controller.ts";
 export { rootCaPublisher } from "./root-ca/controller.ts";
+export { trustBundlePublisher } from "./root-ca/trust-bundle.ts";
 export { resourceClaimController, resourceClaimReleaser } from "./resourceclaim/controller.ts";
 export { extendedResourceClaims } from "./resourceclaim/extended-controller.ts";
 export { resourceQuotaController } from "./resourcequota/controller.ts";
@@ -40,4 +43,5 @@ export { serviceAccountTokensController } from "./service-account-tokens/control
 export { serviceAccountController } from "./serviceaccount/controller.ts";
 export { serviceCidrController } from "./servicecidr/controller.ts";
 export { statefulSetController } from "./statefulset/controller.ts";
+export { storageVersionMigrator } from "./storageversionmigration/controller.ts";
 export { validatingAdmissionPolicyController } from "./validatingadmissionpolicy/controller.ts";

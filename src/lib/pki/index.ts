@@ -26,7 +26,7 @@ export {
   restoreAuthorityFiles,
   writeAuthorityFiles,
 } from "./cluster-pki.ts";
-export { createSigningRequest, signCertificateRequest } from "./signing-request.ts";
+export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
 export { type CertificateFacts, describeAll, describeCertificate } from "./describe.ts";
 export type { ReplacementStep } from "./replace-authority.ts";
 export { seal, unseal } from "./seal.ts";

@@ -42,15 +42,59 @@ export async function signCertificateRequest(
   return toPem(certificate);
 }
 
-/** A new key, and a request for its certificate. PEM and DER. */
-export async function createSigningRequest(
-  dnsNames: readonly string[],
-): Promise<{ readonly key: string; readonly request: Uint8Array }> {
+/** Whether a request in DER proves that its author has the private key. */
+export async function isSignedByOwnKey(request: Uint8Array<ArrayBuffer>): Promise<boolean> {
   const x509 = await loadX509();
-  const keys = await crypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
+  try {
+    return await new x509.Pkcs10CertificateRequest(request).verify();
+  } catch {
+    return false;
+  }
+}
+
+export interface KeyAndRequest {
+  /** PKCS #8 in PEM. */
+  readonly key: string;
+  /** DER. */
+  readonly request: Uint8Array;
+}
+
+/** A new key, and a request for its certificate. */
+export async function createSigningRequest(dnsNames: readonly string[]): Promise<KeyAndRequest> {
+  const x509 = await loadX509();
   const names = dnsNames.map((value) => ({ type: "dns" as const, value }));
-  const extensions = [new x509.SubjectAlternativeNameExtension(names)];
-  const request = await x509.Pkcs10CertificateRequestGenerator.create({ keys, signingAlgorithm, extensions });
+  return createRequest(signingAlgorithm, [new x509.SubjectAlternativeNameExtension(names)]);
+}
+
+const rsa = { name: "RSASSA-PKCS1-v1_5", publicExponent: new Uint8Array([1, 0, 1]), hash: "SHA-256" };
+const algorithms: Readonly<Record<string, KeyAlgorithm>> = {
+  RSA3072: { ...rsa, modulusLength: 3072 },
+  RSA4096: { ...rsa, modulusLength: 4096 },
+  ECDSAP256: signingAlgorithm,
+  ECDSAP384: { name: "ECDSA", namedCurve: "P-384", hash: "SHA-384" },
+  ECDSAP521: { name: "ECDSA", namedCurve: "P-521", hash: "SHA-512" },
+  ED25519: { name: "Ed25519" },
+};
+
+type KeyAlgorithm = { readonly name: string; readonly [parameter: string]: unknown };
+
+/** A new key of a type such as `ED25519`, `ECDSAP256` or `RSA3072`, and a request without names. */
+export function createKeyRequest(keyType: string): Promise<KeyAndRequest> {
+  const algorithm = algorithms[keyType];
+  return algorithm ? createRequest(algorithm, []) : Promise.reject(new Error(`unknown key type ${keyType}`));
+}
+
+async function createRequest(
+  algorithm: KeyAlgorithm,
+  extensions: InstanceType<X509["Extension"]>[],
+): Promise<KeyAndRequest> {
+  const x509 = await loadX509();
+  const keys = (await crypto.subtle.generateKey(algorithm, true, ["sign", "verify"])) as CryptoKeyPair;
+  const request = await x509.Pkcs10CertificateRequestGenerator.create({
+    keys,
+    signingAlgorithm: algorithm,
+    extensions,
+  });
   return { key: await privateKeyPem(keys.privateKey), request: new Uint8Array(request.rawData) };
 }
 

@@ -36,6 +36,7 @@ import { measureRuntime } from "./stats/measured-runtime.ts";
 import { ProbeCounts } from "./stats/probe-metrics.ts";
 import { createReports } from "./stats/reports.ts";
 import { createReferenceCache } from "./volumes/configmaps-and-secrets.ts";
+import { CertificateSources } from "./volumes/certificate-sources.ts";
 import { createClaimVolumes } from "./volumes/persistent-volumes.ts";
 import { createVolumeManager } from "./volumes/volume-manager.ts";
 
@@ -166,7 +167,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
     async stop() {
       isStopped = true;
       for (const end of unsubscribe) end();
-      for (const part of [parts.eviction, parts.storage, parts.images]) part.stop();
+      for (const part of [parts.eviction, parts.storage, parts.images, parts.certificates]) part.stop();
       for (const part of [workers, drivers, devices, parts.probes, nodeAgent, pods, services, parts.references])
         part.stop();
       await parts.statuses.stop();
@@ -218,9 +219,11 @@ function createParts(options: KubeletOptions) {
   const fieldSelector = `spec.nodeName=${nodeName}`;
   const pods = createInformer({ world, client, resource: resourceReferences.pods, fieldSelector });
   const services = createInformer({ world, client, resource: resourceReferences.services });
-  const references = createReferenceCache({ world, client, onChange: (uid) => workers.get(uid)?.referencesChanged() });
+  const onChange = (podUid: string): void => workers.get(podUid)?.referencesChanged();
+  const references = createReferenceCache({ world, client, onChange });
+  const certificates = new CertificateSources({ world, client, events, nodeName, onChange });
   const claims = createClaimVolumes({ client, host, directory: `${directory}/volumes` });
-  const volumes = createVolumeManager({ world, client, host, references, claims, podDirectory });
+  const volumes = createVolumeManager({ world, client, host, references, certificates, claims, podDirectory });
   const call = options.callPlugin ?? createPluginCall(world);
   const drivers = new Drivers({
     ...{ world, client, host, nodeName, call },
@@ -311,7 +314,7 @@ function createParts(options: KubeletOptions) {
 
   return {
     ...{ readHostInfo, recorder, runtimeCache, pods, services, references, claims, drivers, devices, probes, statuses },
-    ...{ nodeAgent, workers, probeCounts, storage, eviction, images: imageCollector },
+    ...{ nodeAgent, workers, probeCounts, storage, eviction, certificates, images: imageCollector },
     machine: () => hostInfo?.machine,
     podPidsLimit: () => hostInfo?.podPidsLimit,
     claimsOf: (pod: Pod) => volumes.claimsOf(pod),

@@ -7,7 +7,6 @@ import upstream from "../../testdata/upstream.json";
 
 /** On by default upstream and not a plugin here, with the reason. */
 const absent: Readonly<Record<string, string>> = {
-  ClusterTrustBundleAttest: "ClusterTrustBundles are not served",
   NodeDeclaredFeatureValidator: "the kubelet does not write status.declaredFeatures",
   PodGroupProtection: "upstream has PodGroups off by default; here a PodGroup can be deleted while pods belong to it",
   PodResizeValidator: "the subresource pods/resize is not served",
@@ -20,6 +19,7 @@ const additional: Readonly<Record<string, string>> = {
   ClaimStatusAuthors: "upstream checks it in the strategy of ResourceClaims",
   DeviceRequests: "upstream checks it in the validation of ResourceClaims and DeviceClasses",
   NodeRestriction: "upstream has it off by default, and its installers switch it on",
+  PodCertificateChecks: "upstream checks it in the strategy of PodCertificateRequests",
   ServiceExternalIPRanges: "without the flag --external-ips, a Service could take over the traffic of others",
   RBACEscalation: "upstream checks it in the storage of roles and bindings",
 };

@@ -10,7 +10,7 @@ import type { Field, Type } from "../../../src/api/schema/index.ts";
 const fields = collectFields();
 
 /** A pointer in some structs but not in most. Removing `readOnly: false` counts as no change. */
-const mostlyPlain = ["readOnly"];
+const mostlyPlain = ["minCount", "readOnly"];
 
 test("false and 0 differ from a missing field only if upstream has a pointer", () => {
   const isNumberOrBool = ({ type }: Field): boolean =>

@@ -26,10 +26,11 @@ import {
 } from "../../../src/control/controllers/index.ts";
 import { startScheduler, type Scheduler } from "../../../src/control/scheduler/index.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
+import { testAuthority } from "../../support/test-authority.ts";
 
 const { pods: podResource, nodes: nodeResource } = resourceReferences;
 
-export const testRootCa = "-----BEGIN CERTIFICATE-----\ntest\n-----END CERTIFICATE-----\n";
+export const testRootCa = testAuthority;
 
 export interface TestCluster extends AsyncDisposable {
   /** Acts as the administrator. */

@@ -12,16 +12,21 @@ const group = "certificates.k8s.io";
 const requests = { group, resource: "certificatesigningrequests" };
 
 /** The right can be on the signer or on all signers of its domain. */
-function isPermitted(context: PluginContext, { user, old }: AdmissionRequest, verb: string): Promise<boolean> {
-  const signer = (old as CertificateSigningRequest).spec.signerName;
+export function isPermitted(context: PluginContext, request: AdmissionRequest, verb: string): Promise<boolean> {
+  const { user } = request;
+  const signer = signerOf(request);
   const domain = signer.split("/", 1)[0]!;
   const onSigner = { type: "resource", verb, group, resource: "signers", namespace: "" } as const;
   return context.allows(user, { ...onSigner, name: signer }, { ...onSigner, name: `${domain}/*` });
 }
 
-function refusal({ old, name }: AdmissionRequest, verb: string) {
-  const signer = JSON.stringify((old as CertificateSigningRequest).spec.signerName);
-  return forbidden(requests, name, `user not permitted to ${verb} requests with signerName ${signer}`);
+/** All kinds of the group have this field, and no update can change it. */
+export const signerOf = ({ object }: AdmissionRequest): string =>
+  (object as CertificateSigningRequest).spec?.signerName ?? "";
+
+function refusal(request: AdmissionRequest, verb: string) {
+  const signer = JSON.stringify(signerOf(request));
+  return forbidden(requests, request.name, `user not permitted to ${verb} requests with signerName ${signer}`);
 }
 
 export function certificateApproval(context: PluginContext): AdmissionPlugin {

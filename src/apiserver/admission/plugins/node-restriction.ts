@@ -9,13 +9,13 @@ import {
   readRequestedCertificate,
   semanticallyEqual,
 } from "../../../api/index.ts";
-import type { CertificateSigningRequest } from "../../../api/types/certificates.v1.ts";
+import type { CertificateSigningRequest, PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
 import type { Node, Pod } from "../../../api/types/core.v1.ts";
 import type { ResourceSlice } from "../../../api/types/resource.v1.ts";
 import { nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
 import type { UserInfo } from "../../types.ts";
-import { resourceName } from "../../registry/keys.ts";
+import { type ObjectKey, resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 
 type Check = (request: AdmissionRequest, node: string, context: PluginContext) => string | undefined;
@@ -91,6 +91,8 @@ function referredKind(pod: Pod): string | undefined {
   const found = plurals.find((plural) => references[plural].size > 0);
   if (found !== undefined) return found;
   const sources = (pod.spec?.volumes ?? []).flatMap(({ projected }) => projected?.sources ?? []);
+  if (sources.some(({ podCertificate }) => podCertificate)) return "podcertificates";
+  if (sources.some(({ clusterTrustBundle }) => clusterTrustBundle)) return "clustertrustbundles";
   return sources.some(({ serviceAccountToken }) => serviceAccountToken) ? "service account tokens" : undefined;
 }
 
@@ -207,11 +209,36 @@ const checkCertificateRequest: Check = ({ operation, subresource, object, user }
   return isOwn ? undefined : `can only create a node CSR with CN=${user.username}`;
 };
 
+/** Signers trust the names in the request, so each of them must be true of a pod on this node. */
+const checkPodCertificateRequest: Check = ({ operation, object, namespace }, node, { get }) => {
+  if (operation !== "CREATE") return `unexpected operation ${quoted(operation)}`;
+  const { spec } = object as PodCertificateRequest;
+  const find = (resource: string, key: ObjectKey) => get({ group: "", resource }, key);
+  if (spec.nodeName !== node || find("nodes", { namespace: "", name: node })?.metadata.uid !== spec.nodeUID) {
+    return `spec.nodeName and spec.nodeUID must be those of the requesting node ${quoted(node)}`;
+  }
+  const pod = find("pods", { namespace, name: spec.podName }) as Pod | undefined;
+  const podName = quoted(`${namespace}/${spec.podName}`);
+  if (pod?.metadata.uid !== spec.podUID || pod.spec?.nodeName !== node) {
+    return `pod ${podName} with UID ${quoted(spec.podUID)} is not running on node ${quoted(node)}`;
+  }
+  if (pod.metadata.annotations?.[mirrorAnnotation] !== undefined) return `pod ${podName} is a mirror pod`;
+  const account = find("serviceaccounts", { namespace, name: spec.serviceAccountName });
+  if (pod.spec.serviceAccountName !== spec.serviceAccountName || account?.metadata.uid !== spec.serviceAccountUID) {
+    return `spec.serviceAccountName and spec.serviceAccountUID must be those of pod ${podName}`;
+  }
+  const sources = (pod.spec.volumes ?? []).flatMap(({ projected }) => projected?.sources ?? []);
+  return sources.some(({ podCertificate }) => podCertificate?.signerName === spec.signerName)
+    ? undefined
+    : `pod ${podName} does not mount a podCertificate projected volume for signer ${quoted(spec.signerName)}`;
+};
+
 const checks: Readonly<Record<string, Check>> = {
   "certificatesigningrequests.certificates.k8s.io": checkCertificateRequest,
   "csinodes.storage.k8s.io": ownNamed("CSINode"),
   "leases.coordination.k8s.io": ownNamed("node lease", (namespace) => namespace === "kube-node-lease"),
   nodes: checkNode,
+  "podcertificaterequests.certificates.k8s.io": checkPodCertificateRequest,
   pods: checkPod,
   "resourceslices.resource.k8s.io": checkSlice,
 };

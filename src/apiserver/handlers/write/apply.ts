@@ -87,7 +87,7 @@ export async function applyPatchTo(
         return { stored: await registry.update(definition, info, apply, { ...owned, strategy }), isCreated: false };
       }
       const creation = { ...request, info: { ...info, verb: "create" } };
-      await authorizeCreation(creation);
+      await authorizeCreation(request);
       checkNotTerminating(definition);
       const names = { apiVersion: groupVersion(definition), kind: definition.kind, metadata: {} };
       const object = await apply(names, 0);
@@ -108,9 +108,9 @@ function reportDuplicate(context: RequestContext, problem: string): void {
   if (validation === "Warn") addWarning(context, problem);
 }
 
-/** The chain has authorized the patch only. */
-async function authorizeCreation({ parts, context, info }: ResourceRequest): Promise<void> {
-  for (const attributes of requiredAttributes(info, context.url)) {
+/** The chain has authorized the patch or update only. */
+export async function authorizeCreation({ parts, context, info }: ResourceRequest): Promise<void> {
+  for (const attributes of requiredAttributes({ ...info, verb: "create" }, context.url)) {
     const { allowed, reason } = await parts.authorizer.authorize(context.user, attributes);
     if (!allowed) throw denial(context.user, attributes, reason);
   }

@@ -1,7 +1,7 @@
 /**
  * Deletes pods that use a device with a NoExecute taint which their claim does not tolerate, or no longer tolerates.
  */
-import { keyOf } from "../../../api/index.ts";
+import { keyOf, selectsDevice } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
 import type {
   DeviceRequestAllocationResult,
@@ -29,7 +29,7 @@ export const deviceTaintController = defineController({
     { apiGroups: [""], resources: ["pods/status"], verbs: ["patch", "update"] },
     {
       apiGroups: ["resource.k8s.io"],
-      resources: ["resourceclaims", "resourceslices"],
+      resources: ["devicetaintrules", "resourceclaims", "resourceslices"],
       verbs: ["get", "list", "watch"],
     },
     eventPermission,
@@ -37,18 +37,24 @@ export const deviceTaintController = defineController({
   setUp({ client, world, informers, recorder }, claims) {
     const pods = informers.informer(podResource);
     const slices = informers.informer(sliceResource);
+    const rules = informers.informer(resourceReferences.deviceTaintRules);
     claims.addIndex(byPool, poolsOfClaim);
     slices.addIndex(byPool, (slice) => [poolOfSlice(slice)]);
     /** Evicted pods, by the key of the claim. */
     const evicted = createOwnWrites(pods);
 
     /** Only the slices of the newest generation of the pool are valid. */
-    function taintsOf({ driver, pool, device }: DeviceRequestAllocationResult): readonly DeviceTaint[] {
+    function publishedTaintsOf({ driver, pool, device }: DeviceRequestAllocationResult): readonly DeviceTaint[] {
       const known = slices.byIndex(byPool, `${driver}/${pool}`).map(({ spec }) => spec);
       const newest = Math.max(...known.map((each) => each.pool.generation));
       const current = known.filter((each) => each.pool.generation === newest);
       return current.flatMap(({ devices = [] }) => devices.find(({ name }) => name === device)?.taints ?? []);
     }
+
+    const taintsOf = (device: DeviceRequestAllocationResult): readonly DeviceTaint[] => [
+      ...publishedTaintsOf(device),
+      ...[...rules.list()].filter((rule) => selectsDevice(rule, device)).map(({ spec }) => spec.taint!),
+    ];
 
     async function evict(key: string, pod: Pod): Promise<void> {
       recorder.event(pod, { type: "Normal", reason: "DeviceTaintManagerEviction", message: "Marking for deletion" });
@@ -60,6 +66,9 @@ export const deviceTaintController = defineController({
     return {
       watches: [
         watch(slices, (slice) => (isTainted(slice) ? claims.byIndex(byPool, poolOfSlice(slice)).map(keyOf) : [])),
+        watch(rules, (rule) =>
+          [...claims.list()].filter((claim) => devicesOf(claim).some((each) => selectsDevice(rule, each))).map(keyOf),
+        ),
       ],
       memories: [evicted],
       async reconcile(claim, key) {
@@ -78,7 +87,7 @@ export const deviceTaintController = defineController({
   },
 });
 
-const devicesOf = (claim: ResourceClaim) => claim.status?.allocation?.devices?.results ?? [];
+export const devicesOf = (claim: ResourceClaim) => claim.status?.allocation?.devices?.results ?? [];
 
 const poolsOfClaim = (claim: ResourceClaim): readonly string[] => [
   ...new Set(devicesOf(claim).map(({ driver, pool }) => `${driver}/${pool}`)),

@@ -1,7 +1,7 @@
 /** Follows ResourceClaims, DeviceClasses and ResourceSlices, and answers the questions of decisions about them. */
 import { resourceReferences, type Informer, type InformerChange, type InformerSet } from "../../../api/client/index.ts";
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { DeviceClass, ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { selectsDevice, semanticallyEqual } from "../../../api/index.ts";
+import type { DeviceClass, DeviceTaintRule, ResourceClaim, ResourceSlice } from "../../../api/types/resource.v1.ts";
 import { ClaimCache, claimKey } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
 import { Pools } from "./pools.ts";
@@ -25,9 +25,17 @@ export class DeviceState {
     this.#handlers = handlers;
     this.claims = informers.informer(resourceReferences.resourceClaims);
     this.classes = informers.informer(resourceReferences.deviceClasses);
-    informers.informer(resourceReferences.resourceSlices).subscribe((change) => {
+    const slices = informers.informer(resourceReferences.resourceSlices);
+    const rules = informers.informer(resourceReferences.deviceTaintRules);
+    const put = (slice: ResourceSlice) => this.#pools.put(withTaintsOfRules(slice, [...rules.list()]));
+    rules.subscribe((change) => {
+      if (change.type === "updated" && semanticallyEqual(change.old.spec, change.object.spec)) return;
+      for (const slice of slices.list()) put(slice);
+      handlers.onDevices();
+    });
+    slices.subscribe((change) => {
       if (change.type !== "added") this.#pools.delete(change.type === "updated" ? change.old : change.object);
-      if (change.type !== "deleted") this.#pools.put(change.object);
+      if (change.type !== "deleted") put(change.object);
       handlers.onDevices();
     });
     this.classes.subscribe(() => {
@@ -53,4 +61,15 @@ export class DeviceState {
     if (before?.status?.allocation && !hasDevices) this.#handlers.onDevices();
     if (!before || !semanticallyEqual(before.status, object.status)) this.#handlers.onClaim(claimKey(object));
   }
+}
+
+/** The slice as if its driver had published the taints of the rules. */
+function withTaintsOfRules(slice: ResourceSlice, rules: readonly DeviceTaintRule[]): ResourceSlice {
+  const { driver, pool, devices } = slice.spec;
+  if (rules.length === 0 || !devices) return slice;
+  const tainted = devices.map((device) => {
+    const matching = rules.filter((rule) => selectsDevice(rule, { driver, pool: pool.name, device: device.name }));
+    return { ...device, taints: [...(device.taints ?? []), ...matching.map(({ spec }) => spec.taint!)] };
+  });
+  return { ...slice, spec: { ...slice.spec, devices: tainted } };
 }

@@ -12,6 +12,8 @@ import { fieldValue, type DownwardFacts, resourceFieldValue } from "../container
 import { decodeBase64, type References } from "../containers/environment.ts";
 import type { VolumeFile, VolumeOwner } from "../host.ts";
 import { containersOf, specOf } from "../pod/pod-spec.ts";
+import type { CertificateSources } from "./certificate-sources.ts";
+import { trustAnchors } from "./trust-anchors.ts";
 
 export interface VolumeContentInput {
   readonly pod: Pod;
@@ -19,6 +21,7 @@ export interface VolumeContentInput {
   readonly facts: DownwardFacts;
   /** The pod's service account tokens, by `tokenKey`. */
   readonly tokens: ReadonlyMap<string, string>;
+  readonly certificates: Pick<CertificateSources, "credentialOf" | "trustBundles">;
 }
 
 export interface VolumeContent {
@@ -69,6 +72,11 @@ function projected(
   const { references, pod } = input;
   const { sources = [], defaultMode = defaultModeOfApi } = volume.projected!;
   let ownerUid: number | undefined;
+  const privateMode = (): number => {
+    const hasGroup = specOf(pod).securityContext?.fsGroup !== undefined;
+    ownerUid = hasGroup ? undefined : sharedUser(pod);
+    return hasGroup || ownerUid !== undefined ? 0o600 : defaultMode;
+  };
   const files = sources.flatMap((source): readonly VolumeFile[] => {
     if (source.configMap) {
       const { name, items, optional } = source.configMap;
@@ -79,13 +87,25 @@ function projected(
       return secretFiles(references.secret(name!), name!, { items, optional, defaultMode });
     }
     if (source.downwardAPI) return downwardFiles(source.downwardAPI.items ?? [], defaultMode, input);
+    if (source.clusterTrustBundle) {
+      const anchors = trustAnchors(source.clusterTrustBundle, input.certificates.trustBundles());
+      return [{ path: source.clusterTrustBundle.path, content: encode(anchors), mode: defaultMode }];
+    }
+    if (source.podCertificate) {
+      const { credentialBundlePath, keyPath, certificateChainPath } = source.podCertificate;
+      const { key, chain } = input.certificates.credentialOf(pod, source.podCertificate);
+      const mode = privateMode();
+      const texts = [
+        [credentialBundlePath, key + chain],
+        [keyPath, key],
+        [certificateChainPath, chain],
+      ] as const;
+      return texts.flatMap(([path, text]) => (path ? [{ path, content: encode(text), mode }] : []));
+    }
     if (source.serviceAccountToken) {
       const token = input.tokens.get(tokenKey(source.serviceAccountToken));
       if (token === undefined) throw new Error("failed to fetch token: no token was requested");
-      const hasGroup = specOf(pod).securityContext?.fsGroup !== undefined;
-      ownerUid = hasGroup ? undefined : sharedUser(pod);
-      const mode = hasGroup || ownerUid !== undefined ? 0o600 : defaultMode;
-      return [{ path: source.serviceAccountToken.path, content: encode(token), mode }];
+      return [{ path: source.serviceAccountToken.path, content: encode(token), mode: privateMode() }];
     }
     throw new Error(`projection ${Object.keys(source)[0] ?? "without source"} is not supported by this node`);
   });

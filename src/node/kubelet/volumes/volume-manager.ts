@@ -7,6 +7,7 @@ import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
+import type { CertificateSources } from "./certificate-sources.ts";
 import type { ReferenceCache } from "./configmaps-and-secrets.ts";
 import { mountsOf } from "./mounts.ts";
 import { claimNameOf, type ClaimVolumes } from "./persistent-volumes.ts";
@@ -17,7 +18,7 @@ import { VolumeError } from "./volume-error.ts";
 export interface VolumeManager {
   /**
    * Sets up or renews all volumes of the pod; does nothing where the content is current. Resolves with the time of the
-   * next renewal (tokens expire). Rejects with a VolumeError.
+   * next renewal (tokens and certificates expire). Rejects with a VolumeError.
    */
   setUp(pod: Pod, facts: DownwardFacts): Promise<{ readonly refreshAtMs: number | undefined }>;
   /** Unmounts and removes the volumes and their content. Idempotent. */
@@ -33,12 +34,13 @@ export interface VolumeManagerOptions {
   readonly client: Client;
   readonly host: KubeletHost;
   readonly references: ReferenceCache;
+  readonly certificates: CertificateSources;
   readonly claims: ClaimVolumes;
   readonly podDirectory: (podUid: string) => string;
 }
 
 export function createVolumeManager(options: VolumeManagerOptions): VolumeManager {
-  const { host, references } = options;
+  const { host, references, certificates } = options;
   const tokens = new ServiceAccountTokens(options);
   /** Paths of persistent volumes, by pod and name of the volume. */
   const claimPaths = new Map<string, Map<string, string>>();
@@ -60,7 +62,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     if (volume.persistentVolumeClaim || volume.ephemeral) return setUpClaim(pod, volume);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
-      const input = { pod, references: references.in(namespace!), facts, tokens: tokens.of(uid!) };
+      const input = { pod, references: references.in(namespace!), facts, tokens: tokens.of(uid!), certificates };
       const { files, owner } = volumeContent(volume, input);
       return host.writeVolume(path, files, owner);
     }
@@ -87,7 +89,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
   return {
     async setUp(pod, facts) {
       await references.synced(pod.metadata.uid!);
-      const refreshAtMs = await tokens.renew(pod);
+      const times = [await tokens.renew(pod), await certificates.renew(pod)].filter((each) => each !== undefined);
+      const refreshAtMs = times.length > 0 ? Math.min(...times) : undefined;
       for (const volume of specOf(pod).volumes ?? []) {
         try {
           await setUpVolume(pod, volume, facts);
@@ -99,6 +102,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     },
     async tearDown(podUid) {
       tokens.forget(podUid);
+      certificates.forget(podUid);
       claimPaths.delete(podUid);
       await host.removeTree(`${options.podDirectory(podUid)}/volumes`);
     },

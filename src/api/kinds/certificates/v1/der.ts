@@ -1,4 +1,4 @@
-/** Reads DER (X.690): elements with tag, length and content. Only what certificate requests need. */
+/** Reads DER (X.690): elements with tag, length and content. Only what certificates and their requests need. */
 export interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
@@ -27,3 +27,8 @@ export function readElements(bytes: Uint8Array): readonly Element[] | undefined 
   }
   return elements;
 }
+
+/** None if the content is not DER. */
+export const children = ({ content }: Element): readonly Element[] => readElements(content) ?? [];
+
+export const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");

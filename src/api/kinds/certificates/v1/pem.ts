@@ -7,11 +7,16 @@ interface PemBlock {
   readonly bytes: Uint8Array;
 }
 
-const blockPattern = /-----BEGIN ([^-\n]*)-----\r?\n([\s\S]*?)\r?\n?-----END \1-----/g;
+/** A body has no run of five dashes, so the search takes linear time also for blocks without an end. */
+const blockPattern = /-----BEGIN ([^-\n]*)-----\r?\n((?:[^-]|-(?!----))*)-----END \1-----/g;
 
 /** The PEM blocks in a base64 field of an object. */
 export function pemBlocks(base64: string): readonly PemBlock[] {
-  const text = textOf(base64);
+  return readPem(textOf(base64));
+}
+
+/** Blocks that are not base64 are left out. */
+export function readPem(text: string): readonly PemBlock[] {
   const blocks: PemBlock[] = [];
   for (const [, label = "", body = ""] of text.matchAll(blockPattern)) {
     const hasHeaders = body.includes(":");
@@ -19,6 +24,10 @@ export function pemBlocks(base64: string): readonly PemBlock[] {
     if (bytes) blocks.push({ label, hasHeaders, bytes });
   }
   return blocks;
+}
+
+export function certificatePem(der: Uint8Array): string {
+  return `-----BEGIN CERTIFICATE-----\n${der.toBase64().replace(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
 }
 
 /** Undefined if the field holds a certificate request. */
@@ -46,7 +55,7 @@ const bitString = 0x03;
 const integer = 0x02;
 
 /** SEQUENCE { SEQUENCE { INTEGER 0, subject SEQUENCE, key SEQUENCE, … }, algorithm SEQUENCE, signature BIT STRING } */
-function isRequest(bytes: Uint8Array): boolean {
+export function isRequest(bytes: Uint8Array): boolean {
   const whole = readElements(bytes);
   if (whole?.length !== 1 || whole[0]!.tag !== sequence) return false;
   const parts = readElements(whole[0]!.content);

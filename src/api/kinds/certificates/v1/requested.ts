@@ -1,7 +1,7 @@
 /** Reads the names for which a certificate request (PKCS#10, RFC 2986) wants a certificate. */
 import { pemBlocks } from "./pem.ts";
 import { formatIp } from "../../../../lib/base/index.ts";
-import { readElements, type Element } from "./der.ts";
+import { children, latin1, readElements, type Element } from "./der.ts";
 
 export interface RequestedCertificate {
   /** The last common name, if there are several. */
@@ -18,7 +18,12 @@ export interface RequestedCertificate {
 /** `request` is the field of a CertificateSigningRequest: PEM in base64. Undefined if it is invalid. */
 export function readRequestedCertificate(request: string): RequestedCertificate | undefined {
   const der = pemBlocks(request).find(({ label }) => label === "CERTIFICATE REQUEST")?.bytes;
-  const [whole] = (der && readElements(der)) ?? [];
+  return der && readRequest(der);
+}
+
+/** The same for DER. */
+export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
+  const [whole] = readElements(der) ?? [];
   const [info] = (whole && readElements(whole.content)) ?? [];
   const [, subject, key, ...attributes] = (info && readElements(info.content)) ?? [];
   if (subject === undefined || key === undefined) return undefined;
@@ -76,10 +81,6 @@ function alternativeNames(attributes: Element): readonly Element[] {
     return children(value).flatMap(children);
   });
 }
-
-const children = ({ content }: Element): readonly Element[] => readElements(content) ?? [];
-
-const latin1 = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
 
 /** Decodes strings of all types: BMPString has 2 bytes for each character, UniversalString 4. */
 function textOf({ tag, content }: Element): string {

@@ -1,7 +1,6 @@
 import { firstIndexes, repeatsIn } from "../../../../lib/base/index.ts";
 import { describeDifferences, semanticallyEqual } from "../../../meta/equality.ts";
-import { checkDns1123Label, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { duplicate, forbiddenField, invalidValue, notSupported, required, tooLong } from "../../../meta/status.ts";
+import { duplicate, forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import type {
   CertificateSigningRequest,
@@ -10,10 +9,10 @@ import type {
   KeyUsage,
 } from "../../../types/certificates.v1.ts";
 import { isApproval } from "./conditions.ts";
+import { validateSignerName } from "./signer.ts";
 import { pemBlocks, requestProblem } from "./pem.ts";
 
 const secondsMin = 600;
-const domainLengthMax = 253;
 const legacySigner = "kubernetes.io/legacy-unknown";
 
 const usages: readonly string[] = [
@@ -66,37 +65,6 @@ function validateSpec(spec: Partial<CertificateSigningRequestSpec>, path: string
     errors.push(invalidValue(`${path}.expirationSeconds`, expirationSeconds, detail));
   }
   return errors;
-}
-
-/** `example.com/some-signer` */
-function validateSignerName(name: string, path: string): FieldError[] {
-  const segments = name.split("/");
-  const [domain = "", signer = ""] = segments;
-  const errors = name === "" ? [required(path)] : [];
-  if (segments.length !== 2) {
-    const detail = "must be a fully qualified domain and path of the form 'example.com/signer-name'";
-    return [...errors, invalidValue(path, name, detail)];
-  }
-  if (domain.length > domainLengthMax) errors.push(tooLong(path, domainLengthMax));
-  const labels = domain.split(".");
-  errors.push(...firstFaulty(labels, checkDns1123Label, domain, path));
-  if (labels.length < 2) {
-    errors.push(invalidValue(path, domain, "should be a domain with at least two segments separated by dots"));
-  }
-  return [...errors, ...firstFaulty(signer.split("."), checkDns1123Subdomain, signer, path)];
-}
-
-function firstFaulty(
-  labels: readonly string[],
-  check: (label: string) => string[],
-  value: string,
-  path: string,
-): FieldError[] {
-  const label = labels.find((each) => check(each).length > 0);
-  if (label === undefined) return [];
-  return check(label).map((message) =>
-    invalidValue(path, value, `validating label ${JSON.stringify(label)}: ${message}`),
-  );
 }
 
 function validateConditions(

@@ -11,6 +11,7 @@ export const leases = defineResource<Lease>({
   kind: "Lease",
   plural: "leases",
   namespaced: true,
+  allowsCreateOnUpdate: true,
   roles: { read: "edit", write: "edit" },
   allowsUnconditionalUpdate: false,
   validate,

@@ -21,6 +21,7 @@ export const endpoints = defineResource<Endpoints>({
   plural: "endpoints",
   shortNames: ["ep"],
   namespaced: true,
+  allowsCreateOnUpdate: true,
   roles: { read: "view" },
   defaults: (object) => {
     for (const port of (object.subsets ?? []).flatMap((subset) => subset.ports ?? [])) port.protocol ||= "TCP";

@@ -16,6 +16,7 @@ export const events = defineResource<Event>({
   plural: "events",
   shortNames: ["ev"],
   namespaced: true,
+  allowsCreateOnUpdate: true,
   roles: { read: "view", write: "edit" },
   validate: validateEvent,
   selectableFields: eventFields,

@@ -23,6 +23,7 @@ export const limitRanges = defineResource<LimitRange>({
   plural: "limitranges",
   shortNames: ["limits"],
   namespaced: true,
+  allowsCreateOnUpdate: true,
   roles: { read: "view" },
   defaults: ({ spec }) => {
     for (const item of spec?.limits ?? []) defaultItem(item);

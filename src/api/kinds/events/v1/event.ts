@@ -17,6 +17,8 @@ export const newEvents = defineResource<Event>({
   plural: "events",
   shortNames: ["ev"],
   namespaced: true,
+  roles: { read: "view", write: "edit" },
+  allowsCreateOnUpdate: true,
   storedAs: { group: "", plural: "events" },
   toStored,
   fromStored,

@@ -18,6 +18,7 @@ export const runtimeClasses = defineResource<RuntimeClass>({
   kind: "RuntimeClass",
   plural: "runtimeclasses",
   namespaced: false,
+  allowsCreateOnUpdate: true,
   allowsUnconditionalUpdate: false,
   defaults: ({ overhead }) => normalizeResourceList(overhead?.podFixed),
   validate: ({ handler, overhead, scheduling }) => [

@@ -13,6 +13,7 @@ export const clusterRoles = defineResource<ClusterRole>({
   kind: "ClusterRole",
   plural: "clusterroles",
   namespaced: false,
+  allowsCreateOnUpdate: true,
   validateName: checkPathSegment,
   validate: ({ rules, aggregationRule }) => [
     ...validateRules(rules, { namespaced: false }),

@@ -10,6 +10,7 @@ export const clusterRoleBindings = defineResource<ClusterRoleBinding>({
   kind: "ClusterRoleBinding",
   plural: "clusterrolebindings",
   namespaced: false,
+  allowsCreateOnUpdate: true,
   validateName: checkPathSegment,
   defaults: defaultBinding,
   validate: (binding) => validateBinding(binding, { roleKinds: ["ClusterRole"], namespaced: false }),

@@ -10,6 +10,7 @@ export const roles = defineResource<Role>({
   kind: "Role",
   plural: "roles",
   namespaced: true,
+  allowsCreateOnUpdate: true,
   roles: { read: "admin", write: "admin" },
   validateName: checkPathSegment,
   validate: ({ rules }) => validateRules(rules, { namespaced: true }),

@@ -10,6 +10,7 @@ export const roleBindings = defineResource<RoleBinding>({
   kind: "RoleBinding",
   plural: "rolebindings",
   namespaced: true,
+  allowsCreateOnUpdate: true,
   roles: { read: "admin", write: "admin" },
   validateName: checkPathSegment,
   defaults: defaultBinding,

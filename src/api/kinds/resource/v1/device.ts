@@ -87,7 +87,7 @@ function validateVersion(text: string, path: string): FieldError[] {
   return [...(semanticVersion.test(text) ? [] : [invalidValue(path, text, detail)]), ...validateText(text, path)];
 }
 
-function validateTaint({ key = "", value = "", effect }: DeviceTaint, path: string): FieldError[] {
+export function validateTaint({ key = "", value = "", effect }: DeviceTaint, path: string): FieldError[] {
   return [
     ...validateQualifiedName(key, `${path}.key`),
     ...invalidEach(`${path}.value`, value, checkLabelValue(value)),

@@ -31,7 +31,11 @@ export const resourceSlices = defineResource<ResourceSlice>({
     ...validateImmutable(next?.driver, old?.driver, "spec.driver"),
     ...validateImmutable(next?.nodeName, old?.nodeName, "spec.nodeName"),
   ],
-  selectableFields: ({ spec }) => ({ "spec.nodeName": spec?.nodeName ?? "", "spec.driver": spec?.driver ?? "" }),
+  selectableFields: ({ spec }) => ({
+    "spec.nodeName": spec?.nodeName ?? "",
+    "spec.driver": spec?.driver ?? "",
+    "spec.pool.name": spec?.pool?.name ?? "",
+  }),
   columns: [
     nameColumn,
     textColumn("Node", "Node with the devices, if it is a single one", ({ spec }) => spec?.nodeName ?? ""),

@@ -1,7 +1,7 @@
 /** The rules for projected and downward API volumes. Several sources share a directory, so their paths must differ. */
-import { validateDns1123Subdomain, validateQualifiedName, validateRequired } from "../../../../meta/checks.ts";
+import { validateDns1123Subdomain, validateRequired } from "../../../../meta/checks.ts";
 import { validateLabelSelector } from "../../../../meta/labels.ts";
-import { forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "../../../../meta/status.ts";
 import type { FieldError } from "../../../../meta/status.ts";
 import type {
   ClusterTrustBundleProjection,
@@ -11,6 +11,8 @@ import type {
   ServiceAccountTokenProjection,
   VolumeProjection,
 } from "../../../../types/core.v1.ts";
+import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "../../../certificates/v1/signer.ts";
+import { keyTypes } from "../../../certificates/v1/x509.ts";
 import { validateFileMode, validateItems, validateLocalNonReservedPath } from "./paths.ts";
 import { validateFieldRef, validateResourceFieldRef } from "./validate-env.ts";
 
@@ -127,7 +129,7 @@ function validateTrustBundle(bundle: ClusterTrustBundleProjection, path: string)
     }
   } else if (bundle.signerName !== undefined) {
     if (bundle.signerName === "") errors.push(required(`${path}.signerName`, "must be a valid signer name"));
-    else errors.push(...validateQualifiedName(bundle.signerName, `${path}.signerName`));
+    else errors.push(...validateSignerName(bundle.signerName, `${path}.signerName`));
     errors.push(...validateLabelSelector(bundle.labelSelector, `${path}.labelSelector`, { checkValues: true }));
   } else {
     errors.push(required(path, "either name or signerName must be specified"));
@@ -140,13 +142,25 @@ function validateTrustBundle(bundle: ClusterTrustBundleProjection, path: string)
 }
 
 function validatePodCertificate(certificate: PodCertificateProjection, path: string): FieldError[] {
+  const { signerName = "", keyType = "", maxExpirationSeconds: seconds, userAnnotations } = certificate;
   const errors = [
-    ...validateRequired(certificate.signerName, `${path}.signerName`),
-    ...validateRequired(certificate.keyType, `${path}.keyType`),
+    ...validateSignerName(signerName, `${path}.signerName`),
+    ...validateSignerAnnotations(userAnnotations, `${path}.userAnnotations`),
   ];
-  for (const field of ["credentialBundlePath", "keyPath", "certificateChainPath"] as const) {
-    const target = certificate[field];
-    if (target) errors.push(...validateLocalNonReservedPath(target, `${path}.${field}`));
+  if (!keyTypes.some((each) => each === keyType)) errors.push(notSupported(`${path}.keyType`, keyType, keyTypes));
+  const { min, max } = lifetimeRangeOf(signerName);
+  if (seconds !== undefined && (seconds < min || seconds > max)) {
+    const detail = `if provided, maxExpirationSeconds must be ${seconds < min ? `>= ${min}` : `<= ${max}`}`;
+    errors.push(invalidValue(`${path}.maxExpirationSeconds`, seconds, detail));
   }
-  return errors;
+  const fields = (["credentialBundlePath", "keyPath", "certificateChainPath"] as const).filter(
+    (each) => certificate[each],
+  );
+  if (fields.length === 0) {
+    errors.push(required(path, "specify at least one of credentialBundlePath, keyPath, and certificateChainPath"));
+  }
+  return [
+    ...errors,
+    ...fields.flatMap((field) => validateLocalNonReservedPath(certificate[field]!, `${path}.${field}`)),
+  ];
 }

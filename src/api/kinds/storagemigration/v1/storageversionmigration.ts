@@ -1,0 +1,67 @@
+/** Asks for all objects of a resource to be written again, in their present storage version (KEP-4192). */
+import { invalidEach, validateDns1123Subdomain } from "../../../meta/checks.ts";
+import { isConditionTrue } from "../../../meta/conditions.ts";
+import { checkDns1035Label } from "../../../meta/names.ts";
+import { type FieldError, invalidValue, required } from "../../../meta/status.ts";
+import { validateConditions } from "../../../meta/validate-conditions.ts";
+import { validateImmutable } from "../../../meta/validate-meta.ts";
+import type { StorageVersionMigration } from "../../../types/storagemigration.v1.ts";
+import { nameColumn, textColumn } from "../../columns.ts";
+import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
+
+type Migration = StorageVersionMigration;
+
+export const storageVersionMigrations = defineResource<Migration>({
+  group: "storagemigration.k8s.io",
+  version: "v1",
+  kind: "StorageVersionMigration",
+  plural: "storageversionmigrations",
+  namespaced: false,
+  subresources: [statusSubresource("StorageVersionMigration")],
+  allowsUnconditionalUpdate: false,
+  ...statusOnly,
+  validate,
+  validateUpdate: (next, old) => validateImmutable(next.spec, old.spec, "spec"),
+  validateStatusUpdate,
+  columns: [
+    nameColumn,
+    textColumn("Resource", "Resource to migrate", ({ spec }) =>
+      [spec?.resource?.resource, spec?.resource?.group].filter(Boolean).join("."),
+    ),
+    textColumn(
+      "Status",
+      "State of the migration",
+      (migration) => ["Failed", "Succeeded", "Running"].find((type) => is(migration, type)) ?? "Unknown",
+    ),
+  ],
+});
+
+const is = ({ status }: Migration, type: string): boolean => isConditionTrue(status?.conditions, type);
+
+function validate({ spec }: Migration): FieldError[] {
+  const { group, resource } = spec?.resource ?? {};
+  const path = "spec.resource.resource";
+  return [
+    ...(resource
+      ? invalidEach(path, resource, checkDns1035Label(resource))
+      : [required(path, "resource is required to be set")]),
+    ...(group ? validateDns1123Subdomain(group, "spec.resource.group") : []),
+  ];
+}
+
+function validateStatusUpdate(next: Migration, old: Migration): FieldError[] {
+  const { conditions, resourceVersion = "" } = next.status ?? {};
+  const errors = validateConditions(conditions, "status.conditions");
+  const versionPath = "status.resourceVersion";
+  if (!/^([1-9]\d*)?$/.test(resourceVersion))
+    errors.push(invalidValue(versionPath, resourceVersion, "must be a resource version"));
+  if (old.status?.resourceVersion)
+    errors.push(...validateImmutable(resourceVersion, old.status.resourceVersion, versionPath));
+  const refuse = (detail: string) => errors.push(invalidValue("status.conditions", conditions ?? [], detail));
+  if (is(next, "Succeeded") && is(next, "Failed"))
+    refuse("Both success and failed conditions cannot be true at the same time");
+  if (is(old, "Succeeded") && !is(next, "Succeeded"))
+    refuse("Success condition cannot be set to false once it is true");
+  if (is(old, "Failed") && !is(next, "Failed")) refuse("Failed condition cannot be set to false once it is true");
+  return errors;
+}

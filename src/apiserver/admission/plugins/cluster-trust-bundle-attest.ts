@@ -1,0 +1,26 @@
+/** ClusterTrustBundleAttest: to write a bundle of a signer takes the verb `attest` on that signer. */
+import { forbidden, type KubeObject, semanticallyEqual } from "../../../api/index.ts";
+import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
+import { isPermitted, signerOf } from "./certificates.ts";
+
+const bundles = { group: "certificates.k8s.io", resource: "clustertrustbundles" };
+
+export function clusterTrustBundleAttest(context: PluginContext): AdmissionPlugin {
+  return {
+    name: "ClusterTrustBundleAttest",
+    operations: ["CREATE", "UPDATE"],
+    matches: forResource(bundles),
+    async validate(request) {
+      const { object, old, name } = request;
+      const signer = signerOf(request);
+      if (signer === "" || (old && semanticallyEqual(attested(object!), attested(old)))) return;
+      if (await isPermitted(context, request, "attest")) return;
+      throw forbidden(bundles, name, `user not permitted to attest for signerName ${JSON.stringify(signer)}`);
+    },
+  };
+}
+
+/** The garbage collector changes only owners and finalizers, and needs no right on the signer for that. */
+function attested({ metadata: { labels, annotations }, ...content }: KubeObject) {
+  return { labels, annotations, content };
+}

@@ -1,0 +1,53 @@
+/** The rules of PodCertificateRequests that pure validation cannot check: a signature, the time, and the user. */
+import {
+  type FieldError,
+  forbiddenField,
+  invalid,
+  invalidValue,
+  parseTime,
+  semanticallyEqual,
+} from "../../../api/index.ts";
+import type { PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
+import { isSignedByOwnKey } from "../../../lib/pki/index.ts";
+import { nameOf } from "../../registry/update-strategy.ts";
+import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "../plugin.ts";
+import { isPermitted } from "./certificates.ts";
+
+const requests = { group: "certificates.k8s.io", resource: "podcertificaterequests" };
+const clockSkewMsMax = 5 * 60_000;
+
+export function podCertificateChecks(context: PluginContext): AdmissionPlugin {
+  const [isRequest, isAnswer] = [forResource(requests), forResource(requests, "status")];
+  return {
+    name: "PodCertificateChecks",
+    isRequired: true,
+    operations: ["CREATE", "UPDATE"],
+    matches: (request) => (request.operation === "CREATE" ? isRequest(request) : isAnswer(request)),
+    async validate(request) {
+      const error = await (request.old ? checkAnswer(request, context) : checkProof(request));
+      if (error) throw invalid(nameOf(request.definition, request.object!), [error]);
+    },
+  };
+}
+
+async function checkProof({ object }: AdmissionRequest): Promise<FieldError | undefined> {
+  const stub = Uint8Array.fromBase64((object as PodCertificateRequest).spec.stubPKCS10Request);
+  if (await isSignedByOwnKey(stub)) return undefined;
+  return invalidValue("spec.stubPKCS10Request", "<value omitted>", "invalid signature");
+}
+
+async function checkAnswer(request: AdmissionRequest, context: PluginContext): Promise<FieldError | undefined> {
+  const { spec, status = {} } = request.object as PodCertificateRequest;
+  if (semanticallyEqual(status, (request.old as PodCertificateRequest).status ?? {})) return undefined;
+  if (!(await isPermitted(context, request, "sign"))) {
+    const [user, signer] = [request.user.username, spec.signerName].map((text) => JSON.stringify(text));
+    return forbiddenField("spec.signerName", `User ${user} is not permitted to "sign" for signer ${signer}`);
+  }
+  const notBeforeMs = parseTime(status.notBefore);
+  if (notBeforeMs === undefined || Math.abs(notBeforeMs - context.clock.now()) < clockSkewMsMax) return undefined;
+  return invalidValue(
+    "status.notBefore",
+    status.notBefore,
+    "must be set to within 5 minutes of kube-apiserver's current time",
+  );
+}

@@ -1,0 +1,42 @@
+/** Publishes the cluster's CA as the ClusterTrustBundle of the signer `kubernetes.io/kube-apiserver-serving`. */
+import { resourceReferences } from "../../../api/client/index.ts";
+import { fnv1a32, isReason } from "../../../api/index.ts";
+import { type ControllerDescriptor, watch } from "../controller.ts";
+import { deleteObject, unlessChanged } from "../shared/writes.ts";
+
+const { clusterTrustBundles } = resourceReferences;
+const group = "certificates.k8s.io";
+const signerName = "kubernetes.io/kube-apiserver-serving";
+
+export const trustBundlePublisher: ControllerDescriptor = {
+  name: "kube-apiserver-serving-clustertrustbundle-publisher",
+  concurrency: 1,
+  permissions: [
+    { apiGroups: [group], resources: ["signers"], resourceNames: [signerName], verbs: ["attest"] },
+    { apiGroups: [group], resources: ["clustertrustbundles"], verbs: ["create", "delete", "update"] },
+  ],
+  setUp({ client, informers, options }) {
+    const bundles = informers.informer(clusterTrustBundles, { fieldSelector: `spec.signerName=${signerName}` });
+    const name = `${signerName.replace("/", ":")}:${fnv1a32(options.rootCa).toString(16)}`;
+    const spec = { signerName, trustBundle: options.rootCa };
+    const atStart = { synced: Promise.resolve(), start: (enqueue: (key: string) => void) => (enqueue(name), () => {}) };
+    return {
+      watches: [atStart, watch(bundles, () => [name])],
+      async reconcile() {
+        if (options.rootCa === "") return undefined;
+        const present = bundles.get(name);
+        if (!present) {
+          await client.create(clusterTrustBundles, { metadata: { name }, spec }).catch((error: unknown) => {
+            if (!isReason(error, "AlreadyExists")) throw error;
+          });
+        } else if (present.spec.trustBundle !== spec.trustBundle) {
+          await unlessChanged(client.update(clusterTrustBundles, { ...present, spec }));
+        }
+        // The new bundle exists before the old ones go, so that pods always find one.
+        const others = [...bundles.list()].filter(({ metadata }) => metadata.name !== name);
+        for (const other of others) await deleteObject(client, clusterTrustBundles, other);
+        return undefined;
+      },
+    };
+  },
+};
