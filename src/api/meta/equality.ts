@@ -148,6 +148,7 @@ export const mapFields: ReadonlySet<string> = new Set([
   "selector",
   "stringData",
   "used",
+  "unverifiedUserAnnotations",
   "userAnnotations",
   "volumeAttributes",
 ]);

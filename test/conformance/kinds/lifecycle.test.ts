@@ -172,7 +172,10 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
 
     test("can be deleted alone and as a collection, and watchers see it", async () => {
       const { resourceVersion } = (await server.api.call("GET", server.path)).body.metadata;
-      const watch = await server.api.watch(`${server.path}?resourceVersion=${resourceVersion}`);
+      // The server writes APIServices of its own after its start.
+      const watch = await server.api.watch(
+        `${server.path}?resourceVersion=${resourceVersion}&fieldSelector=metadata.name=${server.first.metadata.name}`,
+      );
       const dry = await server.api.call("DELETE", `${server.pathOf(server.first)}?dryRun=All`);
       expect(dry.code).toBe(200);
       expect((await server.get(server.first)).code).toBe(200);

@@ -133,6 +133,34 @@ test("pods are evicted from a tainted device when the toleration of their claim 
   expect(running()).toEqual(["calm"]);
 });
 
+test("a DeviceTaintRule tells what it would do, evicts pods, and keeps new ones away until it is deleted", async () => {
+  await using cluster = await startWithDevices(1);
+  playKubelet(cluster);
+  const { client, pods } = cluster;
+  const rules = cluster.informers.informer(resources.deviceTaintRules);
+  const untilSays = (text: string) =>
+    cluster.until(() => JSON.stringify(rules.get("repair")?.status ?? {}).includes(text), rules);
+  await client.create(resources.resourceClaimTemplates, template);
+  await client.create(resources.pods, newPod("first", { resourceClaims }));
+  await cluster.until(() => pods.get("default/first")?.status?.phase === "Running");
+  const spec = { deviceSelector: { device: "gpu-0" }, taint: { key: "repair", effect: "None" as const } };
+  await client.create(resources.deviceTaintRules, { metadata: { name: "repair" }, spec });
+  await untilSays("1 pod would be evicted");
+  await client.patch(
+    resources.deviceTaintRules,
+    { name: "repair" },
+    { spec: { taint: { effect: "NoExecute" } } },
+    { type: "merge" },
+  );
+  await cluster.until(() => [...pods.list(), ...cluster.claims.list()].length === 0, pods, cluster.claims);
+  await client.create(resources.pods, newPod("second", { resourceClaims }));
+  await cluster.until(() =>
+    pods.get("default/second")?.status?.conditions?.some(({ message }) => message?.includes("cannot allocate")),
+  );
+  await client.delete(resources.deviceTaintRules, { name: "repair" });
+  await cluster.until(() => pods.get("default/second")?.status?.phase === "Running");
+});
+
 test("a device never has two claims, and all devices are free in the end", async () => {
   await using cluster = await startWithDevices(5);
   playKubelet(cluster);

@@ -1,6 +1,7 @@
 /** A sample of a custom resource. */
 import type { CustomResourceDefinition } from "../../../../src/api/types/apiextensions.v1.ts";
 import { resourcesOf } from "../../../../src/api/crd/index.ts";
+import { storageVersionMigrations } from "../../../../src/api/kinds/storagemigration/v1/storageversionmigration.ts";
 import type { KindSample } from "./sample.ts";
 
 const condition = { lastTransitionTime: "2026-11-22T10:00:00Z", message: "", reason: "Test", status: "True" };
@@ -67,6 +68,23 @@ const definition: CustomResourceDefinition = {
 const [resource] = resourcesOf(definition);
 
 export const customSamples: readonly KindSample[] = [
+  {
+    resource: storageVersionMigrations,
+    valid: { metadata: { name: "sample" }, spec: { resource: { group: "example.com", resource: "things" } } },
+    status: {
+      conditions: [
+        { type: "Running", status: "True", reason: "Test", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" },
+      ],
+    },
+    invalid: [
+      [
+        "no resource",
+        ({ spec }) => delete spec.resource.resource,
+        ["spec.resource.resource: Required value: resource is required to be set"],
+      ],
+    ],
+    row: { Resource: "things.example.com", Status: "Unknown" },
+  },
   {
     resource: resource!,
     definition,

@@ -1,5 +1,6 @@
 import { expect } from "bun:test";
 import { deviceClasses } from "../../../../src/api/kinds/resource/v1/deviceclass.ts";
+import { deviceTaintRules } from "../../../../src/api/kinds/resource/v1/devicetaintrule.ts";
 import { resourceClaims } from "../../../../src/api/kinds/resource/v1/resourceclaim.ts";
 import { resourceClaimTemplates } from "../../../../src/api/kinds/resource/v1/resourceclaimtemplate.ts";
 import { resourceSlices } from "../../../../src/api/kinds/resource/v1/resourceslice.ts";
@@ -27,6 +28,20 @@ const allocation = {
 };
 
 export const deviceSamples: readonly KindSample[] = [
+  {
+    resource: deviceTaintRules,
+    valid: {
+      metadata: { name: "sample" },
+      spec: { deviceSelector: { pool: "a" }, taint: { key: "broken", effect: "None" } },
+    },
+    change: { spec: { taint: { value: "fan" } } },
+    status: {
+      conditions: [
+        { type: "Running", status: "True", reason: "Test", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" },
+      ],
+    },
+    invalid: [["no effect", ({ spec }) => delete spec.taint.effect, ["spec.taint.effect: Required value"]]],
+  },
   {
     resource: deviceClasses,
     valid: { metadata: { name: "gpu" }, spec: { selectors, extendedResourceName: "example.com/gpu" } },

@@ -2,6 +2,7 @@
 import { admissionSamples } from "./admission.ts";
 import { appsSamples } from "./apps.ts";
 import { batchSamples } from "./batch.ts";
+import { certificateSamples } from "./certificates.ts";
 import { controlSamples } from "./control.ts";
 import { coreSamples } from "./core.ts";
 import { customSamples } from "./custom.ts";
@@ -25,6 +26,7 @@ export const samples: readonly KindSample[] = [
   ...storageSamples,
   ...rbacSamples,
   ...admissionSamples,
+  ...certificateSamples,
   ...controlSamples,
   ...deviceSamples,
   ...customSamples,

@@ -1,0 +1,44 @@
+/** StorageVersionMigrations. */
+import { expect, test } from "bun:test";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { TestCluster } from "../controllers/cluster.ts";
+import { anything, define, definition, startCustomCluster, thing, things, version } from "./definitions.ts";
+
+const { storageVersionMigrations, customResourceDefinitions } = resourceReferences;
+const group = "migration.example.com";
+
+async function migrate(cluster: TestCluster, resource: string): Promise<string> {
+  await cluster.client.create(storageVersionMigrations, {
+    metadata: { name: resource },
+    spec: { resource: { group, resource } },
+  });
+  const migrations = cluster.informers.informer(storageVersionMigrations);
+  const outcome = () =>
+    migrations.get(resource)?.status?.conditions?.find(({ type, status }) => type !== "Running" && status === "True");
+  return (await cluster.until(outcome, migrations)).type;
+}
+
+test("a migration writes all objects in the new storage version, so that the old one can be removed", async () => {
+  await using cluster = await startCustomCluster();
+  const { api, client } = cluster;
+  await define(cluster, definition(group, [version("v1", anything), version("v2", anything)]));
+  for (let at = 0; at < 25; at++) await api.call("POST", things(group), thing(group, `t${at}`));
+  const name = { name: `things.${group}` };
+  const setVersions = (...names: string[]) => {
+    const { versions } = definition(
+      group,
+      names.map((each) => version(each, anything)),
+    ).spec;
+    return client.patch(customResourceDefinitions, name, { spec: { versions } }, { type: "merge" });
+  };
+  await setVersions("v2", "v1");
+  await expect(setVersions("v2")).rejects.toThrow("storedVersions");
+
+  expect(await migrate(cluster, "things")).toBe("Succeeded");
+  const { kvs } = await api.storage.range({ key: `/registry/${group}/`, rangeEnd: `/registry/${group}0` });
+  expect(kvs.map(({ value }) => new TextDecoder().decode(value).includes(`${group}/v2","kind"`))).toEqual(
+    Array(25).fill(true),
+  );
+  expect((await setVersions("v2")).status?.storedVersions).toEqual(["v2"]);
+  expect(await migrate(cluster, "others")).toBe("Failed");
+});

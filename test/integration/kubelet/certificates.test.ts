@@ -1,0 +1,95 @@
+/** The projections `podCertificate` and `clusterTrustBundle`. */
+import { expect, test } from "bun:test";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { PodCertificateRequest } from "../../../src/api/types/certificates.v1.ts";
+import type { Pod, VolumeProjection } from "../../../src/api/types/core.v1.ts";
+import { createAuthority } from "../../../src/lib/pki/index.ts";
+import { denied, issued, signerName } from "../../support/pod-signer.ts";
+import { testAuthority } from "../../support/test-authority.ts";
+import { startKubelet, type TestKubelet } from "./harness.ts";
+import { isReady } from "./pods.ts";
+
+const { podCertificateRequests, clusterTrustBundles } = resourceReferences;
+
+const createPod = (t: TestKubelet, ...sources: VolumeProjection[]) =>
+  t.createPod("p", { volumes: [{ name: "v", projected: { sources } }] });
+
+function fileOf(t: TestKubelet, { metadata }: Pod, name: string): string {
+  const files = t.host.volumes.get(`/var/lib/kubelet/pods/${metadata.uid}/volumes/kubernetes.io~projected/v`);
+  return new TextDecoder().decode(files?.find(({ path }) => path === name)?.content);
+}
+
+/** Each call of the result waits for a new request and answers it. */
+async function signerOf(t: TestKubelet) {
+  const events = await t.api.watch("/apis/certificates.k8s.io/v1/podcertificaterequests");
+  return async (answer: typeof issued | typeof denied): Promise<PodCertificateRequest> => {
+    let event = await events.next();
+    while (event!.type !== "ADDED") event = await events.next();
+    const answered = await answer(event!.object, t.world.clock.now());
+    return t.client.update(podCertificateRequests, answered, { subresource: "status" });
+  };
+}
+
+test.each(["ED25519", "ECDSAP256", "ECDSAP384", "ECDSAP521", "RSA3072"])(
+  "a pod gets a key of type %s and its certificate",
+  async (keyType) => {
+    await using t = await startKubelet();
+    const answer = await signerOf(t);
+    const paths = { credentialBundlePath: "bundle", keyPath: "key", certificateChainPath: "chain" };
+    const pod = await createPod(t, {
+      podCertificate: { signerName, keyType, userAnnotations: { "a.b/c": "d" }, ...paths },
+    });
+    const { spec, status } = await answer(issued);
+    expect(spec).toMatchObject({
+      podUID: pod.metadata.uid,
+      maxExpirationSeconds: 86_400,
+      unverifiedUserAnnotations: { "a.b/c": "d" },
+    });
+    await t.until("p", isReady);
+    const [bundle, key, chain] = Object.values(paths).map((name) => fileOf(t, pod, name));
+    expect([bundle, chain]).toEqual([`${key}${chain}`, status!.certificateChain]);
+    expect(new X509Certificate(chain!).checkPrivateKey(createPrivateKey(key!))).toBe(true);
+  },
+);
+
+test("a certificate is renewed, and a denied renewal leaves the old one in place", async () => {
+  await using t = await startKubelet();
+  const answer = await signerOf(t);
+  const pod = await createPod(t, { podCertificate: { signerName, keyType: "ED25519", certificateChainPath: "chain" } });
+  const first = await answer(issued);
+  await t.until("p", isReady);
+  await t.world.advance(3_601_000);
+  await answer(denied);
+  await t.eventually(async () => (await t.events("p")).some((line) => /^Denied: .* by the test$/.test(line)));
+  expect(fileOf(t, pod, "chain")).toBe(first.status!.certificateChain!);
+  await t.world.advance(601_000);
+  const second = await answer(issued);
+  await t.until("p", () => fileOf(t, pod, "chain") === second.status!.certificateChain);
+});
+
+test("a pod waits for its trust bundle, and its file follows the bundles of the signer", async () => {
+  await using t = await startKubelet();
+  const labels = { live: "yes" };
+  const publish = (name: string, trustBundle: string, own: Record<string, string> = labels) =>
+    t.client.create(clusterTrustBundles, {
+      metadata: { name: `example.com:pods:${name}`, labels: own },
+      spec: { signerName, trustBundle },
+    });
+  const pod = await createPod(
+    t,
+    { clusterTrustBundle: { signerName, labelSelector: { matchLabels: labels }, path: "ca" } },
+    { clusterTrustBundle: { signerName, optional: true, path: "without-selector" } },
+  );
+  await t.eventually(async () =>
+    (await t.events("p")).some((line) => line.includes("matched zero ClusterTrustBundles")),
+  );
+  await publish("a", `a comment\n${testAuthority}`);
+  await t.until("p", isReady);
+  expect([fileOf(t, pod, "ca"), fileOf(t, pod, "without-selector")]).toEqual([testAuthority, ""]);
+  const authority = async () => (await createAuthority({ commonName: "x", nowMs: 0, validDays: 1 })).certificate;
+  const next = await authority();
+  await publish("other", await authority(), {});
+  await publish("b", testAuthority + next);
+  await t.until("p", () => fileOf(t, pod, "ca") === [testAuthority, next].toSorted().join(""));
+});

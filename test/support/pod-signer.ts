@@ -1,0 +1,30 @@
+/** A signer of PodCertificateRequests. */
+import { formatTime } from "../../src/api/index.ts";
+import type { PodCertificateRequest } from "../../src/api/types/certificates.v1.ts";
+import { createAuthority, describeCertificate, signCertificateRequest } from "../../src/lib/pki/index.ts";
+
+export const signerName = "example.com/pods";
+
+const outcome = (type: string, nowMs: number) => [
+  { type, status: "True", reason: "Test", message: "by the test", lastTransitionTime: formatTime(nowMs) },
+];
+
+/** The request with a certificate that lasts for two hours and wants to be renewed after one. */
+export async function issued(request: PodCertificateRequest, nowMs: number): Promise<PodCertificateRequest> {
+  const authority = await createAuthority({ commonName: "signer", nowMs, validDays: 1 });
+  // The signing function backdates by five minutes, which the API server would refuse.
+  const options = { usages: ["client auth"], nowMs: nowMs + 4 * 60_000, validSeconds: 7200 };
+  const certificateChain = await signCertificateRequest(authority, request.spec.stubPKCS10Request, options);
+  const { notBeforeMs, notAfterMs } = describeCertificate(certificateChain, "");
+  const times = {
+    notBefore: formatTime(notBeforeMs),
+    beginRefreshAt: formatTime(nowMs + 3_600_000),
+    notAfter: formatTime(notAfterMs),
+  };
+  return { ...request, status: { conditions: outcome("Issued", nowMs), certificateChain, ...times } };
+}
+
+export const denied = (request: PodCertificateRequest, nowMs: number): PodCertificateRequest => ({
+  ...request,
+  status: { conditions: outcome("Denied", nowMs) },
+});
