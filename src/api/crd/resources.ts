@@ -95,6 +95,7 @@ function resourceOf(
       scale,
       source: stored.load,
       convertsByWebhook: stored.convertsByWebhook,
+      storageApiVersion: stored.storageApiVersion,
       fromStored: (objects) => stored.fromStored(objects, apiVersion),
       toStored: (object) => stored.toStored(object),
     },

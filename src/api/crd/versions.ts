@@ -42,7 +42,7 @@ export class VersionSchema {
 
 export class StoredVersions {
   readonly #schemas: ReadonlyMap<string, VersionSchema>;
-  readonly #storage: string;
+  readonly storageApiVersion: string;
   readonly #convert: Convert | undefined;
   readonly load: () => CustomResourceDefinition;
 
@@ -60,7 +60,7 @@ export class StoredVersions {
         return [groupVersion(kind), new VersionSchema(kind, () => schemaOf(index))];
       }),
     );
-    this.#storage = groupVersion({ group, version: versions.find(({ storage }) => storage)!.name });
+    this.storageApiVersion = groupVersion({ group, version: versions.find(({ storage }) => storage)!.name });
     this.#convert = convert;
     this.load = load;
   }
@@ -97,13 +97,13 @@ export class StoredVersions {
   }
 
   toStored(object: KubeObject): KubeObject | Promise<KubeObject> {
-    if (object.apiVersion === this.#storage) return object;
-    const version = this.schemaOf(this.#storage);
+    if (object.apiVersion === this.storageApiVersion) return object;
+    const version = this.schemaOf(this.storageApiVersion);
     const finish = (stored: KubeObject): KubeObject => {
       version.prune(stored);
       return stored;
     };
-    if (this.#convert === undefined) return finish({ ...structuredClone(object), apiVersion: this.#storage });
-    return this.#convert([object], this.#storage).then(([converted]) => finish(converted!));
+    if (this.#convert === undefined) return finish({ ...structuredClone(object), apiVersion: this.storageApiVersion });
+    return this.#convert([object], this.storageApiVersion).then(([converted]) => finish(converted!));
   }
 }

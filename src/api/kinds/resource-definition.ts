@@ -98,6 +98,8 @@ export interface CustomResource {
   /** The definition with its schemas. */
   source(): CustomResourceDefinition;
   readonly convertsByWebhook: boolean;
+  /** `group/version` in which objects are written. */
+  readonly storageApiVersion: string;
   /**
    * Makes objects of this version from stored objects of any version: converted, pruned and with defaults. Returns a
    * promise if a webhook converts. Changes its arguments.

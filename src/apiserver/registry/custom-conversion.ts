@@ -20,6 +20,11 @@ export function convertCustomValues(
   return objects instanceof Promise ? objects.then(encode) : encode(objects);
 }
 
+/** An update without changes is still written if the stored object has an earlier storage version. */
+export function needsMigration({ custom }: ResourceDefinition, stored: Stored | undefined): boolean {
+  return stored !== undefined && decodeStored(stored).apiVersion !== custom?.storageApiVersion;
+}
+
 function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let index = 0; index < a.length; index++) if (a[index] !== b[index]) return false;

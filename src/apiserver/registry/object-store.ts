@@ -30,7 +30,7 @@ import {
 } from "../../store/mvcc/index.ts";
 import { isUnreadable, unreadableError } from "../encryption/index.ts";
 import { copyOf, isUnchanged, withoutOwners } from "./copy.ts";
-import { convertCustomValues } from "./custom-conversion.ts";
+import { convertCustomValues, needsMigration } from "./custom-conversion.ts";
 import { mapStorageErrors, storeValueBytesMax } from "./errors.ts";
 import { keyOf, objectKey, resourceName, resourcePrefix, type ObjectKey } from "./keys.ts";
 import { ExpiryLeases } from "./lifecycle/expiry.ts";
@@ -71,6 +71,8 @@ export interface Preconditions {
 /** A stored object with the storage definition that its bytes follow. `revision` 0: never written (dry run). */
 export interface StoredObject extends Stored {
   readonly definition: ResourceDefinition;
+  /** Of a custom resource that was read: the value in the store, which can have any version. */
+  readonly unconverted?: Stored;
 }
 
 export interface Deletion {
@@ -137,8 +139,9 @@ export class ObjectStore {
     if (kv === undefined) return undefined;
     if (isUnreadable(kv.value)) throw unreadableError(kv);
     const stored = { value: kv.value, revision: kv.modRevision };
-    const value = definition.custom ? (await convertCustomValues(definition, [stored]))[0]! : kv.value;
-    return this.#stored(definition, value, kv.modRevision);
+    if (!definition.custom) return this.#stored(definition, kv.value, kv.modRevision);
+    const [value] = await convertCustomValues(definition, [stored]);
+    return { ...this.#stored(definition, value!, kv.modRevision), unconverted: stored };
   }
 
   /** A new object in the version of `definition`. The caller may change it. */
@@ -222,7 +225,7 @@ export class ObjectStore {
     const guard = unchanged(keyOf(definition, old), found.revision);
     for (let tries = 0; ; tries++) {
       const claims = await this.#claim(definition, next, old, tries);
-      if (isUnchanged(claims.object, old)) return found;
+      if (isUnchanged(claims.object, old) && !needsMigration(definition, found.unconverted)) return found;
       const { value, returned } = await this.#encode(definition, claims.object, write);
       if (write.dryRun) {
         await this.#checkDryRun(definition, write, { claims, old, reserve });
