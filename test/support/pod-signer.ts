@@ -9,7 +9,7 @@ const outcome = (type: string, nowMs: number) => [
   { type, status: "True", reason: "Test", message: "by the test", lastTransitionTime: formatTime(nowMs) },
 ];
 
-/** The request with a certificate that lasts for two hours and wants to be renewed after one. */
+/** The request with a certificate that lasts for two hours and wants to be renewed after ten minutes. */
 export async function issued(request: PodCertificateRequest, nowMs: number): Promise<PodCertificateRequest> {
   const authority = await createAuthority({ commonName: "signer", nowMs, validDays: 1 });
   // The signing function backdates by five minutes, which the API server would refuse.
@@ -18,7 +18,7 @@ export async function issued(request: PodCertificateRequest, nowMs: number): Pro
   const { notBeforeMs, notAfterMs } = describeCertificate(certificateChain, "");
   const times = {
     notBefore: formatTime(notBeforeMs),
-    beginRefreshAt: formatTime(nowMs + 3_600_000),
+    beginRefreshAt: formatTime(nowMs + 600_000),
     notAfter: formatTime(notAfterMs),
   };
   return { ...request, status: { conditions: outcome("Issued", nowMs), certificateChain, ...times } };

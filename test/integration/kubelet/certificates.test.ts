@@ -20,27 +20,26 @@ function fileOf(t: TestKubelet, { metadata }: Pod, name: string): string {
   return new TextDecoder().decode(files?.find(({ path }) => path === name)?.content);
 }
 
-/** Each call of the result waits for a new request and answers it. */
-async function signerOf(t: TestKubelet) {
+/** Waits for an open request and answers it. */
+async function answer(t: TestKubelet, how: typeof issued | typeof denied): Promise<PodCertificateRequest> {
   const events = await t.api.watch("/apis/certificates.k8s.io/v1/podcertificaterequests");
-  return async (answer: typeof issued | typeof denied): Promise<PodCertificateRequest> => {
-    let event = await events.next();
-    while (event!.type !== "ADDED") event = await events.next();
-    const answered = await answer(event!.object, t.world.clock.now());
-    return t.client.update(podCertificateRequests, answered, { subresource: "status" });
-  };
+  let event = await events.next();
+  while (event!.object.status?.conditions) event = await events.next();
+  events.close();
+  return t.client.update(podCertificateRequests, await how(event!.object, t.world.clock.now()), {
+    subresource: "status",
+  });
 }
 
 test.each(["ED25519", "ECDSAP256", "ECDSAP384", "ECDSAP521", "RSA3072"])(
   "a pod gets a key of type %s and its certificate",
   async (keyType) => {
     await using t = await startKubelet();
-    const answer = await signerOf(t);
     const paths = { credentialBundlePath: "bundle", keyPath: "key", certificateChainPath: "chain" };
     const pod = await createPod(t, {
       podCertificate: { signerName, keyType, userAnnotations: { "a.b/c": "d" }, ...paths },
     });
-    const { spec, status } = await answer(issued);
+    const { spec, status } = await answer(t, issued);
     expect(spec).toMatchObject({
       podUID: pod.metadata.uid,
       maxExpirationSeconds: 86_400,
@@ -55,16 +54,15 @@ test.each(["ED25519", "ECDSAP256", "ECDSAP384", "ECDSAP521", "RSA3072"])(
 
 test("a certificate is renewed, and a denied renewal leaves the old one in place", async () => {
   await using t = await startKubelet();
-  const answer = await signerOf(t);
   const pod = await createPod(t, { podCertificate: { signerName, keyType: "ED25519", certificateChainPath: "chain" } });
-  const first = await answer(issued);
+  const first = await answer(t, issued);
   await t.until("p", isReady);
-  await t.world.advance(3_601_000);
-  await answer(denied);
+  await t.world.advance(601_000);
+  await answer(t, denied);
   await t.eventually(async () => (await t.events("p")).some((line) => /^Denied: .* by the test$/.test(line)));
   expect(fileOf(t, pod, "chain")).toBe(first.status!.certificateChain!);
   await t.world.advance(601_000);
-  const second = await answer(issued);
+  const second = await answer(t, issued);
   await t.until("p", () => fileOf(t, pod, "chain") === second.status!.certificateChain);
 });
 
