@@ -8,6 +8,7 @@ import { quantile, round } from "../src/lab/bench/figures.ts";
 import { containerConfig, finish, followUntil, sandboxConfig } from "../test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, testImage } from "../test/conformance/runtime/embedded-harness.ts";
 import { createBusyboxRoot, findProgram } from "../test/conformance/runtime/packages.ts";
+import { pssKilobytes } from "./support/agent.ts";
 
 const serialPods = 40;
 const parallelPods = 80;
@@ -72,7 +73,7 @@ async function measure(): Promise<Record<string, number>> {
 
     const target = parallel[0]!;
     await followUntil(runtime, target.containerId, (text) => text.includes("up"));
-    const memory = shimMemory(binary);
+    const memoryKilobytes = helperKilobytes(directory);
     const execTimes: number[] = [];
     for (let index = 0; index < execs; index++) {
       const start = performance.now();
@@ -93,8 +94,8 @@ async function measure(): Promise<Record<string, number>> {
       podsPerSecondAt8: Math.round((parallel.length / parallelMs) * 1e5) / 100,
       execP50Ms: percentile(execTimes, 50),
       execP99Ms: percentile(execTimes, 99),
-      shimPrivateKilobytes: memory.privateKilobytes,
-      shimResidentKilobytes: memory.residentKilobytes,
+      shimKilobytes: memoryKilobytes.shim,
+      pauseAndMonitorKilobytes: Math.round(memoryKilobytes.others / parallel.length),
       ...crun(),
     };
   } finally {
@@ -123,14 +124,13 @@ function percentile(values: readonly number[], percent: number): number {
   return round(quantile(values, percent / 100));
 }
 
-/** Memory of one shim with a container. */
-function shimMemory(binary: string): { readonly privateKilobytes: number; readonly residentKilobytes: number } {
-  const script = `for p in /proc/[0-9]*; do
-    tr '\\0' ' ' < $p/cmdline 2>/dev/null | grep -q ' shim ' && [ "$(stat -Lc %i $p/exe)" = "$(stat -Lc %i ${binary})" ] && cat $p/smaps_rollup && break
-  done`;
-  const text = Bun.spawnSync(["sh", "-c", script]).stdout.toString();
-  const field = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(text)?.[1] ?? NaN);
-  return { privateKilobytes: field("Private_Clean") + field("Private_Dirty"), residentKilobytes: field("Rss") };
+/** PSS of the shim, and of all pause processes and monitors. */
+function helperKilobytes(directory: string): { readonly shim: number; readonly others: number } {
+  const sum = (pattern: string) => {
+    const pids = Bun.spawnSync(["pgrep", "-f", pattern]).stdout.toString().trim().split("\n");
+    return pids.reduce((total, pid) => total + pssKilobytes(Number(pid)), 0);
+  };
+  return { shim: sum(` shim ${directory} `), others: sum(`^(/pause|kubun-monitor) ${directory}/`) };
 }
 
 /**

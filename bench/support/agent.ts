@@ -20,10 +20,11 @@ export const clientOf = ({ kubeconfig }: Cluster): Promise<Client> =>
 
 /** Memory of the agent and the processes of its parts. Pages that they share count once (PSS). */
 export function memoryMegabytes(pid: number): number {
-  const kilobytes = processesOf(pid).map(
-    (each) => /^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${each}/smaps_rollup`, "utf8"))?.[1],
-  );
-  return sum(kilobytes.map(Number)) / 1024;
+  return sum(processesOf(pid).map(pssKilobytes)) / 1024;
+}
+
+export function pssKilobytes(pid: number): number {
+  return Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))?.[1] ?? 0);
 }
 
 /** User and system time of the agent and the processes of its parts so far. Clock ticks are 100 a second on Linux. */

@@ -108,14 +108,17 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await cluster[Symbol.asyncDispose]();
   });
 
-  const shimOf = ({ metadata }: Loose) => {
+  const pausePidOf = ({ metadata }: Loose): number => {
     const sandboxes = readdirSync(join(cluster.dataDirectory, "runtime/sandboxes"));
     const own = sandboxes.find((id) =>
       readFileSync(join(cluster.dataDirectory, "runtime/sandboxes", id, "sandbox.json"), "utf8").includes(metadata.uid),
     );
-    return node.shims(cluster).find(({ command }) => own !== undefined && command.includes(own))!;
+    return JSON.parse(readFileSync(join(cluster.dataDirectory, "runtime/sandboxes", own!, "pause.json"), "utf8")).pid;
   };
   const containerOf = (current: Loose) => current.status.containerStatuses[0];
+  const monitorOf = (current: Loose) =>
+    node.monitors(cluster).find(({ command }) => command.endsWith(containerIdOf(current).split("/").at(-1)!))!;
+  const killShim = () => process.kill(node.shims(cluster)[0]!.pid, "SIGKILL");
   const again = async () => (await node.ask(cluster, "GET", `${node.pods}/${pod.metadata.name}`)).body;
   const restarted = (before: Loose) =>
     eventually("the container runs again", async () => {
@@ -130,14 +133,16 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
   const once = async () => {
     const pods = await node.settled(cluster);
     for (const each of pods)
-      expect(node.descendants(shimOf(each).pid).filter(({ command }) => command.includes("httpd")).length).toBe(1);
-    expect(node.shims(cluster).length).toBe(pods.length);
+      expect(node.descendants(monitorOf(each).pid).filter(({ command }) => command.includes("httpd")).length).toBe(1);
+    await eventually("one monitor for each pod", async () => node.monitors(cluster).length === pods.length);
+    expect(node.pauses(cluster).length).toBe(pods.length);
+    expect(node.shims(cluster).length).toBe(1);
     await eventually("the Service answers", serviceAnswers);
   };
 
   test("a container's process is killed: it is restarted, and the status shows the exit", async () => {
     const before = await again();
-    const [init] = node.descendants(shimOf(pod).pid);
+    const [init] = node.descendants(monitorOf(pod).pid);
     process.kill(init!.pid, "SIGKILL");
     pod = await restarted(before);
     expect(containerOf(pod).lastState.terminated).toMatchObject({ exitCode: 137 });
@@ -145,11 +150,10 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await once();
   }, 60_000);
 
-  test("a shim is killed: its containers end, and the pod starts again", async () => {
+  test("a pause process is killed: its containers end, and the pod starts again", async () => {
     const before = await again();
-    const shim = shimOf(pod);
-    const left = node.descendants(shim.pid);
-    process.kill(shim.pid, "SIGKILL");
+    const left = node.descendants(monitorOf(pod).pid);
+    process.kill(pausePidOf(pod), "SIGKILL");
     pod = await restarted(before);
     expect(
       left.filter(({ pid, command }) => node.processes().some((each) => each.pid === pid && each.command === command)),
@@ -157,9 +161,25 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await once();
   }, 60_000);
 
-  test("a shim and the agent are killed together", async () => {
+  test("the shim is killed, alone and together with the agent: no container ends", async () => {
+    const ids = async () => (await node.settled(cluster)).map(containerIdOf).sort();
+    const execs = () => cluster.must(["exec", pod.metadata.name, "--", "true"]);
+    const before = await ids();
+    killShim();
+    await eventually("exec works", execs);
+    killShim();
+    await cluster.crash();
+    await cluster.start();
+    await eventually("exec works", execs);
+    expect(await ids()).toEqual(before);
+    await once();
+  }, 60_000);
+
+  test("a monitor, the shim and the agent are killed together", async () => {
     const before = await again();
-    process.kill(shimOf(pod).pid, "SIGKILL");
+    const monitor = monitorOf(pod);
+    killShim();
+    process.kill(monitor.pid, "SIGKILL");
     await cluster.crash();
     await cluster.start();
     pod = await restarted(before);
@@ -214,7 +234,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await once();
   }, 120_000);
 
-  test("a shim is killed whose pod shares process IDs: all processes of the pod end", async () => {
+  test("a pause process is killed whose pod shares process IDs: all processes of the pod end", async () => {
     const { spec } = sleeper("shared");
     const command = ["sh", "-c", "sleep 4242 & sleep 4242"];
     const containers = [{ name: "main", image: busyboxImage, command }];
@@ -224,10 +244,10 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     });
     await node.settled(cluster);
     const { body: shared } = await node.ask(cluster, "GET", `${node.pods}/shared`);
-    const shim = shimOf(shared);
-    const left = node.descendants(shim.pid);
+    const monitor = monitorOf(shared);
+    const left = [monitor, ...node.descendants(monitor.pid)];
     expect(left.length).toBeGreaterThan(2);
-    process.kill(shim.pid, "SIGKILL");
+    process.kill(pausePidOf(shared), "SIGKILL");
     await node.ask(cluster, "DELETE", `${node.pods}/shared`);
     const stillThere = () =>
       node.processes().filter((each) => left.some(({ pid, command: own }) => pid === each.pid && own === each.command));
@@ -441,13 +461,14 @@ async function answers(url: string): Promise<boolean> {
   return response?.ok === true;
 }
 
-/** There is one shim, one network device and so on for each pod, and one main process in each. */
+/** There is one pause process, one network device and so on for each pod, and one main process in each. */
 async function expectNoMoreThan(cluster: Cluster, pods: readonly Loose[]): Promise<void> {
   const uids = [...(await node.podUidsEver(cluster)), ...pods.map((pod) => pod.metadata.uid as string)];
   const { cgroups, mounts: _, ...now } = node.traces(cluster, uids);
   const count = pods.length;
   expect(now).toEqual({
-    shims: count,
+    pauses: count,
+    monitors: count,
     devices: count,
     sandboxes: count,
     containers: count,
@@ -457,7 +478,7 @@ async function expectNoMoreThan(cluster: Cluster, pods: readonly Loose[]): Promi
   const living = pods.map((pod) => `pod${pod.metadata.uid}`).sort();
   expect(cgroups).toEqual(living);
   const running = node
-    .shims(cluster)
+    .monitors(cluster)
     .map(({ pid }) => node.descendants(pid).filter(({ parent }) => parent === pid).length);
   expect(running.filter((each) => each !== 1)).toEqual([]);
 }

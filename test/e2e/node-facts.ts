@@ -91,8 +91,17 @@ export function processes(): readonly Process[] {
   });
 }
 
+/** At most one. It ends some seconds after the last pod. */
 export const shims = ({ dataDirectory }: Cluster): readonly Process[] =>
   processes().filter(({ command }) => command.includes(` shim ${dataDirectory}/`));
+
+/** One for each pod that does not share its processes. */
+export const pauses = ({ dataDirectory }: Cluster): readonly Process[] =>
+  processes().filter(({ command }) => command.startsWith(`/pause ${dataDirectory}/`));
+
+/** The parents of the running containers. */
+export const monitors = ({ dataDirectory }: Cluster): readonly Process[] =>
+  processes().filter(({ command }) => command.startsWith(`kubun-monitor ${dataDirectory}/`));
 
 /** All descendants of the process `pid`. */
 export function descendants(pid: number): readonly Process[] {
@@ -104,7 +113,8 @@ export function descendants(pid: number): readonly Process[] {
 
 /** The numbers of processes, devices, rules and files that a node has created on its machine. */
 export interface Traces {
-  readonly shims: number;
+  readonly pauses: number;
+  readonly monitors: number;
   readonly devices: number;
   readonly sandboxes: number;
   readonly containers: number;
@@ -121,7 +131,8 @@ export function traces(cluster: Cluster, podUids: Iterable<string>): Traces {
   const wanted = new Set(Array.from(podUids, (uid) => `pod${uid}`));
   const own = runDirectory(cluster);
   return {
-    shims: shims(cluster).length,
+    pauses: pauses(cluster).length,
+    monitors: monitors(cluster).length,
     devices: podDevices().length,
     sandboxes: entries(join(data, "runtime/sandboxes")).length,
     containers: entries(join(data, "runtime/containers")).length,

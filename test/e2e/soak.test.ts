@@ -52,7 +52,15 @@ describe.skipIf(obstacle !== undefined)("soak", () => {
     } = before;
     const { rssMb, fds, threads, watchers, ...traces } = after;
     expect(traces).toEqual(tracesBefore);
-    expect(traces).toMatchObject({ shims: 0, devices: 0, sandboxes: 0, containers: 0, addresses: 0, sockets: 0 });
+    expect(traces).toMatchObject({
+      pauses: 0,
+      monitors: 0,
+      devices: 0,
+      sandboxes: 0,
+      containers: 0,
+      addresses: 0,
+      sockets: 0,
+    });
     expect(Math.max(fds, fdsBefore)).toBeLessThan(fdsAtRestMax);
     expect(threads).toBeLessThanOrEqual(threadsBefore + 2);
     expect(rssMb - rssBefore).toBeLessThan(growthMbMax);
@@ -99,9 +107,9 @@ async function sample(cluster: Cluster): Promise<Sample> {
     };
   };
   return eventually("no trace of pods is left", async () => {
-    const { shims, devices, sandboxes, cgroups, podFolders, fds } = await take();
+    const { pauses, monitors, devices, sandboxes, cgroups, podFolders, fds } = await take();
     // The connections of aborted watches take a moment to close.
-    const isAtRest = shims + devices + sandboxes + cgroups.length + podFolders === 0 && fds < fdsAtRestMax;
+    const isAtRest = pauses + monitors + devices + sandboxes + cgroups.length + podFolders === 0 && fds < fdsAtRestMax;
     return isAtRest ? await take() : undefined;
   });
 }

@@ -1,3 +1,4 @@
 /** Numbers of the Linux ABI. System calls themselves are in `edge/index.ts`. */
+export * from "./executable.ts";
 export * from "./numbers.ts";
 export * from "./terminal.ts";

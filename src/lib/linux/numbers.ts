@@ -7,6 +7,8 @@ const x64 = {
   rt_sigaction: 13,
   rt_sigprocmask: 14,
   ioctl: 16,
+  pread64: 17,
+  pwrite64: 18,
   madvise: 28,
   socket: 41,
   sendto: 44,
@@ -26,6 +28,7 @@ const x64 = {
   setresuid: 117,
   setresgid: 119,
   capset: 126,
+  statfs: 137,
   pivot_root: 155,
   prctl: 157,
   chroot: 161,
@@ -35,7 +38,9 @@ const x64 = {
   setxattr: 188,
   lsetxattr: 189,
   lgetxattr: 192,
+  clock_gettime: 228,
   exit_group: 231,
+  waitid: 247,
   keyctl: 250,
   inotify_add_watch: 254,
   openat: 257,
@@ -45,7 +50,12 @@ const x64 = {
   newfstatat: 262,
   symlinkat: 266,
   faccessat: 269,
+  ppoll: 271,
   unshare: 272,
+  timerfd_create: 283,
+  timerfd_settime: 286,
+  timerfd_gettime: 287,
+  eventfd2: 290,
   dup3: 292,
   pipe2: 293,
   inotify_init1: 294,
@@ -56,13 +66,16 @@ const x64 = {
   memfd_create: 319,
   bpf: 321,
   execveat: 322,
+  pidfd_send_signal: 424,
   open_tree: 428,
   move_mount: 429,
   fsopen: 430,
   fsconfig: 431,
   fsmount: 432,
+  pidfd_open: 434,
   close_range: 436,
   openat2: 437,
+  pidfd_getfd: 438,
   mount_setattr: 442,
 } as const;
 
@@ -75,6 +88,8 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   rt_sigaction: 134,
   rt_sigprocmask: 135,
   ioctl: 29,
+  pread64: 67,
+  pwrite64: 68,
   madvise: 233,
   socket: 198,
   sendto: 206,
@@ -94,6 +109,7 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   setresuid: 147,
   setresgid: 149,
   capset: 91,
+  statfs: 43,
   pivot_root: 41,
   prctl: 167,
   chroot: 51,
@@ -103,7 +119,9 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   setxattr: 5,
   lsetxattr: 6,
   lgetxattr: 9,
+  clock_gettime: 113,
   exit_group: 94,
+  waitid: 95,
   keyctl: 219,
   inotify_add_watch: 27,
   openat: 56,
@@ -113,7 +131,12 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   newfstatat: 79,
   symlinkat: 36,
   faccessat: 48,
+  ppoll: 73,
   unshare: 97,
+  timerfd_create: 85,
+  timerfd_settime: 86,
+  timerfd_gettime: 87,
+  eventfd2: 19,
   dup3: 24,
   pipe2: 59,
   inotify_init1: 26,
@@ -124,13 +147,16 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   memfd_create: 279,
   bpf: 280,
   execveat: 281,
+  pidfd_send_signal: 424,
   open_tree: 428,
   move_mount: 429,
   fsopen: 430,
   fsconfig: 431,
   fsmount: 432,
+  pidfd_open: 434,
   close_range: 436,
   openat2: 437,
+  pidfd_getfd: 438,
   mount_setattr: 442,
 };
 
@@ -146,6 +172,7 @@ export const CLONE = {
   FS: 0x200,
   PARENT: 0x8000,
   NEWNS: 0x20000,
+  PARENT_SETTID: 0x100000,
   NEWCGROUP: 0x2000000,
   NEWUTS: 0x4000000,
   NEWIPC: 0x8000000,
@@ -177,8 +204,6 @@ export const FSCONFIG_CMD_CREATE = 6;
 export const FSOPEN_CLOEXEC = 1;
 export const FSMOUNT_CLOEXEC = 1;
 export const MOUNT_ATTR = { RDONLY: 1, NOSUID: 2, NODEV: 4, NOEXEC: 8, IDMAP: 0x100000 } as const;
-/** The user namespace that owns a namespace. */
-export const NS_GET_USERNS = 0xb701;
 export const SIGCHLD = 17;
 
 export const O = {
@@ -223,6 +248,12 @@ export const RLIMIT_CORE = 4;
 export const RLIMIT_NOFILE = 7;
 export const SIG_SETMASK = 2;
 export const WNOHANG = 1;
+export const WEXITED = 4;
+export const WNOWAIT = 0x1000000;
+export const P_PIDFD = 3;
+export const POLLIN = 1;
+export const F_DUPFD_CLOEXEC = 1030;
+export const CLOCK = { REALTIME: 0, BOOTTIME: 7 } as const;
 
 /** Only numbers below 64, so that a set of them fits a 64-bit mask. */
 export const errnos = {

@@ -1,6 +1,6 @@
-/** Entry points of hidden commands. Imports are lazy, because each start of a sandbox loads this file. */
+/** Entry points of hidden commands. Imports are lazy, so that the shim stays small. */
 
-/** `agent shim <config>` */
+/** `agent shim <directory> <run directory>` */
 export async function runShim(argv: readonly string[]): Promise<void> {
   const { runShim: run } = await import("./embedded/edge/shim/shim.ts");
   await run(argv);

@@ -5,11 +5,11 @@ import {
   AT_FDCWD,
   AT_RECURSIVE,
   errnos,
+  F_DUPFD_CLOEXEC,
   FSCONFIG_CMD_CREATE,
   FSCONFIG_SET_STRING,
   MNT_DETACH,
   MOUNT_ATTR,
-  NS_GET_USERNS,
   O,
   OPEN_TREE_CLONE,
   RESOLVE,
@@ -174,9 +174,13 @@ export function openTerminal(directory: number): Terminal {
 /**
  * Another descriptor for the same file, close-on-exec. Bun's event loop accepts each descriptor for one purpose only.
  */
-export function duplicate(fd: number): number {
-  const duplicateCloseOnExec = 1030;
-  return systemCall("fcntl", "duplicate file", fd, duplicateCloseOnExec, 3);
+export function duplicate(fd: number, lowest = 3): number {
+  return systemCall("fcntl", "duplicate file", fd, F_DUPFD_CLOEXEC, lowest);
+}
+
+/** A counter (eventfd), close-on-exec. It becomes readable when eight bytes other than zero are written to it. */
+export function createEventFile(): number {
+  return systemCall("eventfd2", "eventfd", 0, O.CLOEXEC);
 }
 
 export function resizeTerminal(controller: number, size: { readonly columns: number; readonly rows: number }): void {
@@ -200,22 +204,6 @@ export function reapChild(): { readonly pid: number; readonly status: number } |
   const pid = trySystemCall("wait4", -1, arena.bytes(status), WNOHANG, 0);
   arena.release();
   return pid > 0 ? { pid, status: status[0]! } : undefined;
-}
-
-/** Waits for the end of a child. It blocks the thread: the child must be about to end. */
-export function waitForChild(pid: number): void {
-  systemCall("wait4", `wait for ${pid}`, pid, 0, 0, 0);
-}
-
-/** The user namespace that a namespace belongs to. */
-export function ownerOfNamespace(namespace: number): number {
-  return systemCall("ioctl", "open the user namespace", namespace, NS_GET_USERNS, 0);
-}
-
-export function setHostname(name: string): void {
-  const arena = new Arena();
-  systemCall("sethostname", "sethostname", arena.string(name), Buffer.byteLength(name));
-  arena.release();
 }
 
 export function processControl(option: number, value: number): void {

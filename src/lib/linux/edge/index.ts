@@ -6,6 +6,7 @@ export * from "./mounts.ts";
 export * from "./namespaces.ts";
 export { PacketSocket } from "./packet-socket.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
+export * from "./processes.ts";
 export * from "./system-call.ts";
 export { unmapUnusedCode } from "./unused-code.ts";
 export { hideArgument } from "./hide-argument.ts";

@@ -10,5 +10,10 @@ export function decodeExitStatus(status: number): ExitStatus | undefined {
   const signal = status & 0x7f;
   if (signal === 0x7f) return undefined;
   if (signal === 0) return { exitCode: (status >> 8) & 0xff, signal: 0 };
-  return { exitCode: 128 + signal, signal };
+  return killedBy(signal);
 }
+
+export const killedBy = (signal: number): ExitStatus => ({ exitCode: 128 + signal, signal });
+
+/** For a container whose monitor has vanished. Its real exit code is lost. */
+export const unknownExit = { exitCode: 255, signal: 0, reason: "Unknown" } as const;

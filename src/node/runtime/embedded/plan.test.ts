@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Step } from "./edge/shim/spawn.ts";
+import type { Step } from "./steps.ts";
 import { cpuWeight, detectCgroups, v1Settings, v2Settings } from "./edge/cgroup.ts";
 import { decodeExitStatus } from "./exit-status.ts";
 import { type ContainerPlan, describeFailure, planContainer, planExec } from "./plan.ts";

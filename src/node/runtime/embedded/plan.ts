@@ -5,14 +5,11 @@
  * inside, so that no symbolic link of an image can point a mount at the host → give up privileges → execve.
  * Sources of bind mounts were opened by the shim before (`mounts[].fd`), since the host is no longer visible then.
  */
-import type { Argument, Step } from "./edge/shim/spawn.ts";
 import { capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
 import type { Architecture } from "../../../lib/linux/index.ts";
 import {
-  AT_EMPTY_PATH,
   AT_FDCWD,
   CLONE,
-  CLOSE_RANGE_CLOEXEC,
   KEYCTL_JOIN_SESSION_KEYRING,
   MNT_DETACH,
   MOUNT_ATTR,
@@ -24,8 +21,6 @@ import {
   RLIMIT_NOFILE,
   S_IFCHR,
   SECCOMP_SET_MODE_FILTER,
-  SIG_SETMASK,
-  signals,
   TIOCSCTTY,
   X_OK,
 } from "../../../lib/linux/index.ts";
@@ -34,17 +29,25 @@ import type { ContainerHook, ContainerSecurity } from "../types.ts";
 import type { CgroupLayout } from "./edge/cgroup.ts";
 import type { ProcessSpec, ResolvedImageMount } from "./records.ts";
 import {
+  type Argument,
+  closeAllBut,
   depth,
   directory,
+  enterPidNamespace,
+  forkSuccessor,
+  keepNoFiles,
   makeDirectory,
   mountAt,
   moveMount,
   newFileSystem,
   parents,
+  resetSignals,
+  type Step,
   step,
   stringList,
+  waitAt,
 } from "./steps.ts";
-import { enterUsers, inNewNamespaces, type UserNamespace } from "./user-namespace.ts";
+import { enterUsers, type UserNamespace } from "./user-namespace.ts";
 
 export interface ProcessPlan {
   readonly architecture: Architecture;
@@ -108,6 +111,8 @@ export interface ContainerUsers extends UserNamespace {
   readonly cloneFlags: number;
   /** A PID namespace that it shares. */
   readonly pidNamespace?: number | undefined;
+  /** Gets the pid of the container's process. */
+  readonly pidFile: number;
 }
 
 export interface HookPlan {
@@ -141,7 +146,7 @@ export function planContainer(plan: ContainerPlan): readonly Step[] {
     ...makeDevices(plan),
     ...mounts.toSorted((a, b) => depth(a.containerPath) - depth(b.containerPath)).flatMap(attachBind),
     ...makeWorkingDirectory(plan.process.workingDirectory),
-    ...(plan.gate ? waitAt(plan.gate) : []),
+    ...(plan.gate ? waitForHooks(plan.gate) : []),
     ...protectPaths(plan),
     ...becomeUser(plan, !plan.security.privileged),
     ...execute(plan.process),
@@ -159,14 +164,8 @@ export function planExec(plan: ExecPlan): readonly Step[] {
   ];
 }
 
-function waitAt([ready, go]: readonly [number, number]): Step[] {
-  const answer = new Uint8Array(2);
-  return [
-    step("write", "tell that mounts are there", [ready, "1", 1]),
-    step("read", "wait for hooks", [go, answer, 1]),
-    // Reads nothing when the shim has ended.
-    step("faccessat", "wait for hooks", [AT_FDCWD, answer, 0]),
-  ];
+function waitForHooks([ready, go]: readonly [number, number]): Step[] {
+  return [step("write", "tell that mounts are there", [ready, "1", 1]), ...waitAt(go, "wait for hooks")];
 }
 
 /** For hooks: the host's mounts, with the container's mounts moved to the path that the hook expects. */
@@ -187,37 +186,24 @@ export function planHook({ statusFd, mountNamespace, host, rootDirectory, stdio,
   ];
 }
 
-export interface HolderPlan {
-  /** `pauseProgram`, open for reading. */
-  readonly program: number;
-  readonly users: UserNamespace | undefined;
-}
-
-/** The process that keeps a shared PID namespace alive and reaps in it. */
-export function planHolder({ program, users }: HolderPlan): readonly Step[] {
-  // The holder must not keep the shim's streams open: the agent reads one of them to its end.
-  const nothing = step("openat", "open /dev/null", [AT_FDCWD, "/dev/null", O.RDWR | O.CLOEXEC, 0]);
+/** Ends when the file systems of `paths` have answered. Its failures are left for the container's own start to report. */
+export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly string[]): readonly Step[] {
   return [
-    ...(users ? [...enterUsers(users), ...inNewNamespaces(CLONE.NEWPID, undefined)] : []),
-    // The holder is in no container's control group, so it ends with the shim by PR_SET_PDEATHSIG.
-    step("prctl", "end with the shim", [PR.SET_PDEATHSIG, signals.SIGKILL, 0, 0, 0]),
-    nothing,
-    ...[0, 1, 2].map((target) => step("dup3", "set standard streams", [{ resultOf: nothing }, target, 0])),
-    step("setsid", "setsid", []),
-    ...resetSignals(),
-    keepNoFiles,
-    step("execveat", "start the first process", [
-      ...[program, "", stringList(["/pause"]), stringList([]), AT_EMPTY_PATH],
-    ]),
+    ...joinCgroup(cgroupProcs),
+    // Unlike `stat`, this is never answered from a cache.
+    ...paths.map((path) => step("statfs", `reach ${path}`, [path, new Uint8Array(128)])),
   ];
 }
+
+const joinCgroup = (procs: readonly number[]): Step[] =>
+  procs.map((fd) => step("write", "join control group", [fd, "0", 1]));
 
 /** What takes privileges on the host. */
 function joinGroups(plan: ProcessPlan): Step[] {
   const score = step("openat", "open oom_score_adj", [AT_FDCWD, "/proc/self/oom_score_adj", O.WRONLY | O.CLOEXEC, 0]);
   const scoreText = String(plan.oomScoreAdj);
   return [
-    ...plan.cgroupProcs.map((fd) => step("write", "join control group", [fd, "0", 1])),
+    ...joinCgroup(plan.cgroupProcs),
     score,
     // Lowering it below what the parent has needs a privilege that a nested host may lack.
     step("write", "set oom_score_adj", [{ resultOf: score }, scoreText, scoreText.length], ["EACCES", "EPERM"]),
@@ -298,7 +284,8 @@ function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers, onHost: 
     ...onHost,
     root,
     ...enterUsers(users),
-    ...inNewNamespaces(flags, users.pidNamespace),
+    ...enterPidNamespace(users.pidNamespace),
+    ...forkSuccessor(flags, plan.statusFd, users.pidFile),
     ...enterSession(plan),
     ...proc.steps,
     ...sys.steps,
@@ -523,29 +510,10 @@ function becomeUser(plan: ProcessPlan, dropBounding: boolean): Step[] {
   return steps;
 }
 
-function resetSignals(): Step[] {
-  const empty = new Uint8Array(32);
-  const { SIGKILL, SIGSTOP } = signals as { SIGKILL: number; SIGSTOP: number };
-  const all = Array.from({ length: 64 }, (_, index) => index + 1).filter((n) => n !== SIGKILL && n !== SIGSTOP);
-  return [
-    ...all.map((signal) => step("rt_sigaction", `reset signal ${signal}`, [signal, empty, 0, 8])),
-    step("rt_sigprocmask", "unblock signals", [SIG_SETMASK, empty, 0, 8]),
-  ];
-}
-
 /**
  * Runs before chdir: with an open directory of the host, `workingDir: /proc/self/fd/N` would lead out of the container.
  */
-function closeFiles(statusFd: number): Step[] {
-  const last = 0xffffffff;
-  return [
-    ...(statusFd > 3 ? [step("close_range", "close files", [3, statusFd - 1, 0])] : []),
-    step("close_range", "close files", [statusFd + 1, last, 0]),
-    keepNoFiles,
-  ];
-}
-
-const keepNoFiles = step("close_range", "close files", [3, 0xffffffff, CLOSE_RANGE_CLOEXEC]);
+const closeFiles = (statusFd: number): Step[] => [...closeAllBut([statusFd]), keepNoFiles];
 
 /** Looks the command up as `execvp` does. Messages are those of other runtimes. */
 function execute(process: ProcessSpec): Step[] {

@@ -2,6 +2,14 @@
 import type { RuntimeErrorType } from "../types.ts";
 import type { ContainerState } from "./records.ts";
 
+/** On the shim's control socket. After `create` and `adopt`, the shim listens on the socket of the sandbox. */
+export type ControlRequest =
+  | { readonly type: "create"; readonly sandboxId: string }
+  /** Takes over a sandbox of an earlier shim. Fails when its pause process has ended. Idempotent. */
+  | { readonly type: "adopt"; readonly sandboxId: string; readonly containerIds: readonly string[] }
+  | { readonly type: "ping" };
+
+/** On the socket of a sandbox. All but `exec`, `attach` and `dial` may be repeated. */
 export type ShimRequest =
   /** Answered by a StateEvent per known container, then one for each change, for as long as the connection is open. */
   | { readonly type: "watch" }
@@ -21,7 +29,7 @@ export type ShimRequest =
   | { readonly type: "fence"; readonly untilMs: number }
   /** Forgets a container that has exited. */
   | { readonly type: "forget"; readonly containerId: string }
-  /** Kills everything, answers, exits. */
+  /** Ends all processes of the sandbox, answers, and closes its socket. */
   | { readonly type: "shutdown" };
 
 export type ShimAnswer =
@@ -39,7 +47,7 @@ export interface ExitEvent {
   readonly exitCode: number;
 }
 
-/** The shim's one message on stdout: it serves, or it cannot. */
-export type ShimGreeting = ShimAnswer;
+/** Makes the shim exit when its starts are complete. Containers go on. */
+export const retireSignal = "SIGUSR2";
 
 export const streams = { stdin: 0, stdout: 1, stderr: 2 } as const;

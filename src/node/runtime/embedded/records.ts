@@ -17,7 +17,9 @@ export interface SandboxRecord {
   readonly ready: boolean;
   readonly stopped: boolean;
   readonly ips: readonly string[];
-  /** Pid of the shim. Valid only while the shim answers. */
+  /** Pid of the process that holds the namespaces. Valid only while the sandbox's socket answers. */
+  readonly pausePid?: number;
+  /** In the place of `pausePid` in sandboxes of version 0.1, each of which has a shim of its own. */
   readonly shimPid?: number;
 }
 
@@ -80,7 +82,7 @@ export const createdState: ContainerState = {
   message: "",
 };
 
-/** What the shim needs besides the records. */
+/** What the shim needs for a sandbox besides the records. */
 export interface ShimConfig {
   readonly sandboxId: string;
   readonly directory: string;
@@ -104,7 +106,12 @@ export const sandboxPath = (paths: Paths, id: string) => join(paths.directory, "
 export const containerPath = (paths: Paths, id: string) => join(paths.directory, "containers", id);
 export const sandboxRecordPath = (paths: Paths, id: string) => join(sandboxPath(paths, id), "sandbox.json");
 export const shimConfigPath = (paths: Paths, id: string) => join(sandboxPath(paths, id), "shim.json");
-export const shimLogPath = (paths: Paths, id: string) => join(sandboxPath(paths, id), "shim.log");
+export const pauseRecordPath = (paths: Paths, id: string) => join(sandboxPath(paths, id), "pause.json");
+export const monitorRecordPath = (paths: Paths, id: string) => join(containerPath(paths, id), "monitor.json");
+export const programPath = (paths: Paths, name: string) => join(paths.directory, "programs", name);
+export const shimLogPath = (paths: Paths) => join(paths.directory, "shim.log");
+export const shimRecordPath = (paths: Paths) => join(paths.runDirectory, "shim.json");
+export const controlSocketPath = (paths: Paths) => join(paths.runDirectory, "shim.control");
 export const containerRecordPath = (paths: Paths, id: string) => join(containerPath(paths, id), "container.json");
 export const containerStatePath = (paths: Paths, id: string) => join(containerPath(paths, id), "state.json");
 export const shimSocketPath = (paths: Paths, id: string) => join(paths.runDirectory, `${id.slice(0, 32)}.sock`);

@@ -4,9 +4,8 @@
  * On disk, files of volumes and images belong to the users whom the container sees; the mounts translate. Only the
  * changed files of a container belong to the users of the node.
  */
-import type { Step } from "./edge/shim/spawn.ts";
-import { CLONE, SIGCHLD } from "../../../lib/linux/index.ts";
-import { step } from "./steps.ts";
+import { CLONE } from "../../../lib/linux/index.ts";
+import { step, type Step } from "./steps.ts";
 
 export interface UserNamespace {
   readonly namespace: number;
@@ -40,18 +39,12 @@ export const idMap = (hostId: number): string => `0 ${hostId} ${idsPerSandbox}\n
 
 /** The process becomes root of the namespace. */
 export function enterUsers({ namespace }: UserNamespace): readonly Step[] {
-  return [
-    step("setns", "enter user namespace", [namespace, CLONE.NEWUSER]),
-    step("setgroups", "leave the groups of the host", [0, 0]),
-    step("setresgid", "become group 0", [0, 0, 0]),
-    step("setresuid", "become user 0", [0, 0, 0]),
-  ];
+  return [step("setns", "enter user namespace", [namespace, CLONE.NEWUSER]), ...becomeRoot];
 }
 
-/** The rest of the program runs in a new process. It is a child of the shim. */
-export function inNewNamespaces(cloneFlags: number, pidNamespace: number | undefined): readonly Step[] {
-  return [
-    ...(pidNamespace === undefined ? [] : [step("setns", "enter pid namespace", [pidNamespace, CLONE.NEWPID])]),
-    step("clone", "fork", [cloneFlags | CLONE.PARENT | SIGCHLD, 0, 0, 0, 0]),
-  ];
-}
+/** For a process that has just entered a user namespace, and still has the ids of the host. */
+export const becomeRoot: readonly Step[] = [
+  step("setgroups", "leave the groups of the host", [0, 0]),
+  step("setresgid", "become group 0", [0, 0, 0]),
+  step("setresuid", "become user 0", [0, 0, 0]),
+];

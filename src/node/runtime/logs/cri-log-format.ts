@@ -1,13 +1,34 @@
 /** One record of a CRI container log: `<rfc3339nano> stdout F content`. Pure. */
 import type { LogRecord } from "../types.ts";
 
-export function encodeLogRecord(record: LogRecord): Uint8Array {
-  const head = Buffer.from(`${record.time} ${record.stream} ${record.partial ? "P" : "F"} `);
-  const bytes = new Uint8Array(head.byteLength + record.content.byteLength + 1);
-  bytes.set(head);
-  bytes.set(record.content, head.byteLength);
-  bytes[bytes.byteLength - 1] = 0x0a;
+/** A part of the output of a process: the bytes from `start` up to `end`, which is not included. */
+export interface LogSpan {
+  readonly start: number;
+  readonly end: number;
+  readonly partial: boolean;
+}
+
+/** One record for each span of `output`. A process may print millions of lines, so they share one buffer. */
+export function encodeLogRecords(
+  { time, stream }: Pick<LogRecord, "time" | "stream">,
+  output: Uint8Array,
+  spans: readonly LogSpan[],
+): Uint8Array {
+  const [partialHead, fullHead] = [Buffer.from(`${time} ${stream} P `), Buffer.from(`${time} ${stream} F `)];
+  const bytes = Buffer.allocUnsafe(spans.reduce((sum, { start, end }) => sum + fullHead.length + end - start + 1, 0));
+  let at = 0;
+  for (const { start, end, partial } of spans) {
+    bytes.set(partial ? partialHead : fullHead, at);
+    at += fullHead.length;
+    bytes.set(output.subarray(start, end), at);
+    at += end - start;
+    bytes[at++] = 0x0a;
+  }
   return bytes;
+}
+
+export function encodeLogRecord(record: LogRecord): Uint8Array {
+  return encodeLogRecords(record, record.content, [{ start: 0, end: record.content.length, partial: record.partial }]);
 }
 
 /** Takes a line without its newline. Undefined when the line is no record, as after a torn write. */

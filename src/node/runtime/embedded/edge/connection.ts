@@ -225,5 +225,5 @@ export function listenShim(path: string, accept: (connection: Connection) => voi
       },
     },
   });
-  return { stop: () => listener.stop(true) };
+  return { stop: () => listener.stop() };
 }

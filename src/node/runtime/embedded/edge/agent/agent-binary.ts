@@ -1,5 +1,5 @@
 /**
- * Gives shims an executable that nothing can write to. Edge file.
+ * Gives the shim an executable that nothing can write to. Edge file.
  *
  * Until its execve a container's process runs the agent's binary, and `/proc/<pid>/exe` leads there. Through a
  * read-only mount that path cannot be opened for writing, whatever the container's privileges (the class of

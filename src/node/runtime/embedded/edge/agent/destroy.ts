@@ -6,6 +6,7 @@ import { detectCgroups } from "../cgroup.ts";
 import { defaultRunDirectory } from "./embedded-runtime.ts";
 import { readJson, StateFiles } from "../files.ts";
 import { Sandbox } from "./sandbox.ts";
+import { retireShim } from "./shim-supervisor.ts";
 import {
   type ContainerRecord,
   containerRecordPath,
@@ -36,10 +37,10 @@ export async function destroyEmbeddedRuntime(
       {
         ...paths,
         ...shim,
-        agentCommand: [],
         cgroups,
         now: () => Date.now(),
         stateFiles: new StateFiles(console.warn),
+        warn: console.warn,
         changed: () => undefined,
       },
       record,
@@ -51,6 +52,7 @@ export async function destroyEmbeddedRuntime(
     await sandbox.end();
     await sandbox.dispose();
   }
+  await retireShim(paths);
   rmSync(sandboxesPath(paths), { recursive: true, force: true });
   rmSync(containersPath(paths), { recursive: true, force: true });
   if (existsSync(paths.runDirectory)) {

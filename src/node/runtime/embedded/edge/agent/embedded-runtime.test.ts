@@ -489,16 +489,6 @@ describe("the image made of the binary itself", () => {
 });
 
 describe("recovery", () => {
-  check("a killed shim takes its sandbox along, and says so", async ({ run, runtime }) => {
-    const { id, containerId } = await run({ command: ["sleep", "98765"] });
-    process.kill(shimPid(id), "SIGKILL");
-    const status = await untilExited(runtime, containerId);
-    expect(status).toMatchObject({ exitCode: 255, reason: "Unknown" });
-    expect((await runtime.listSandboxes()).find((entry) => entry.id === id)?.state).toBe("notReady");
-    expect(Bun.spawnSync(["pgrep", "-f", "sleep 98765"]).stdout.toString()).toBe("");
-    await runtime.removeSandbox(id);
-  });
-
   check("an exit while no agent runs is known afterwards", async ({ run }, { another }) => {
     const { containerId } = await run({ command: ["sh", "-c", "read x; exit 21"], stdin: true });
     const first = another();
@@ -515,7 +505,7 @@ describe("recovery", () => {
     const own = await createEmbeddedHarness();
     const { directory } = own;
     const { id } = await new Context({ ...own, image: testImage }).sandbox();
-    const pid = shimPid(id);
+    const pid = pausePid(id);
     await own.runtime.close();
     const record = join(directory, "sandboxes", id, "sandbox.json");
     // As if the agent had died before it could say that the sandbox was ready.
@@ -600,8 +590,8 @@ describe("recovery", () => {
   );
 });
 
-function shimPid(sandboxId: string): number {
-  const found = Bun.spawnSync(["pgrep", "-f", `shim .*/sandboxes/${sandboxId}/`])
+function pausePid(sandboxId: string): number {
+  const found = Bun.spawnSync(["pgrep", "-f", `^/pause .*/sandboxes/${sandboxId}$`])
     .stdout.toString()
     .trim();
   expect(found).toMatch(/^\d+$/);

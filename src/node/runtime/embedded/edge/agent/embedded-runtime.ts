@@ -1,14 +1,14 @@
 /**
  * The embedded container runtime: no daemon, no helper binary. Edge file.
  *
- * Truth is on disk and in the shims; this object is a cache of it, rebuilt by `start`. Calls for one sandbox are
+ * Truth is on disk and in the shim; this object is a cache of it, rebuilt by `start`. Calls for one sandbox are
  * serialised, so that the kubelet may repeat any of them.
  */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
-import { type Cancel, KeyedLock, Semaphore, type World } from "../../../../../lib/base/index.ts";
+import { type Cancel, KeyedLock, repeat, Semaphore, type World } from "../../../../../lib/base/index.ts";
 import { measureDiskUsage } from "../../../../../lib/linux/edge/index.ts";
 import type { PodNetwork } from "../../../../network/index.ts";
 import { readNodeStats } from "../../../edge/node-stats.ts";
@@ -39,6 +39,7 @@ import { bootTimeMs } from "../shim/fence.ts";
 import { readJson, StateFiles, writeJson } from "../files.ts";
 import { resolveImageMount } from "./image-mounts.ts";
 import { checkHost, readHostFacts } from "./preflight.ts";
+import { ShimSupervisor } from "./shim-supervisor.ts";
 import { resolveProcess, resolveStopSignal } from "../../process-spec.ts";
 import { type ContainerEntry, newSandboxRecord, Sandbox, type SandboxHost } from "./sandbox.ts";
 import {
@@ -118,6 +119,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   #lastHostId: number | undefined;
   #usage: UsageReader | undefined;
   #cancelRepair: Cancel | undefined;
+  #cancelShimCheck: Cancel | undefined;
 
   constructor(options: EmbeddedRuntimeOptions) {
     this.#world = options.world;
@@ -144,15 +146,19 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     for (const path of [sandboxesPath(this.#paths), containersPath(this.#paths), this.#paths.runDirectory]) {
       mkdirSync(path, { recursive: true, mode: 0o700 });
     }
+    const shim = new ShimSupervisor(this.#paths, protectBinary(this.#agentCommand, this.#paths.runDirectory));
+    await shim.retireForeign();
+    const warn = (message: string) => this.#world.log.warn(message);
     const host: SandboxHost = {
       ...this.#paths,
       cgroupRoot: this.#options.cgroupRoot ?? "",
       cgroups: cgroups!,
-      agentCommand: protectBinary(this.#agentCommand, this.#paths.runDirectory),
+      shim,
       logSizeMax: this.#options.logSizeMax ?? 10 * 1024 * 1024,
       logFilesMax: this.#options.logFilesMax ?? 5,
       now: () => this.#world.clock.now(),
-      stateFiles: new StateFiles((message) => this.#world.log.warn(message)),
+      stateFiles: new StateFiles(warn),
+      warn,
       changed: (sandboxId) => this.#changed(sandboxId),
     };
     await this.#adopt(host);
@@ -161,6 +167,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const running = [...this.#sandboxes.values()].filter((sandbox) => !sandbox.record.stopped);
     await this.#network.retain(new Set(running.map((sandbox) => sandbox.id)));
     this.#host = host;
+    this.#cancelShimCheck = repeat(this.#world.clock, repairIntervalMs, () => {
+      if (shim.check()) warn("the shim did not answer and was killed; containers go on");
+    });
     await this.#repairNetwork();
   }
 
@@ -173,6 +182,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     this.#host = undefined;
     this.#cancelRepair?.();
     this.#cancelRepair = undefined;
+    this.#cancelShimCheck?.();
   }
 
   async version() {
@@ -196,18 +206,11 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const createdAtMs = this.#world.clock.now();
     const sandbox = new Sandbox(host, newSandboxRecord({ id: this.#newId(), createdAtMs, config, ...hostId }));
     try {
-      const { pid, serving } = sandbox.spawn();
-      // The shim starts up while this thread wires the network.
-      const attaching = config.hostNetwork ? Promise.resolve({ ips: [] }) : this.#attach(sandbox, pid);
-      // Waits for both, also when one fails: a shim that is still starting cannot be stopped.
-      await Promise.allSettled([attaching, serving]);
-      // The shim's own message comes first: when the shim fails, its namespaces vanish, and the network fails as a
-      // consequence.
-      await serving;
-      const { ips } = await attaching;
+      const pid = await sandbox.create();
+      const { ips } = config.hostNetwork ? { ips: [] } : await this.#attach(sandbox, pid);
       this.#sandboxes.set(sandbox.id, sandbox);
-      if (!(await sandbox.connect())) throw new RuntimeError("CreateFailed", "the sandbox's shim has ended");
-      sandbox.complete({ ips, shimPid: pid });
+      if (!(await sandbox.connect())) throw new RuntimeError("CreateFailed", "the sandbox has ended");
+      sandbox.complete({ ips, pausePid: pid });
       return sandbox.id;
     } catch (error) {
       this.#sandboxes.delete(sandbox.id);
@@ -299,12 +302,15 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async startContainer(containerId: string): Promise<void> {
     const { sandbox, entry } = this.#container(containerId);
     if (entry.state.state !== "created") return;
+    // `listContainers` shows the new state, also after a failed start.
+    const reported = () => sandbox.until(() => entry.state.state !== "created" || !sandbox.live);
     try {
       await sandbox.client.call({ type: "start", containerId });
-    } finally {
-      // `listContainers` shows the new state, also after a failed start.
-      await sandbox.until(() => entry.state.state !== "created" || !sandbox.live);
+    } catch (error) {
+      if (error instanceof RuntimeError) await reported();
+      throw error;
     }
+    await reported();
   }
 
   async updateContainerResources(containerId: string, resources: CgroupResources): Promise<void> {
@@ -316,14 +322,18 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     if (!found) return;
     const { sandbox, entry } = found;
     const ended = () => entry.state.state !== "running" || !sandbox.live;
-    if (ended()) return;
-    try {
-      await sandbox.client.call({ type: "stop", containerId, graceMs: Math.round(graceSeconds * 1000) });
-    } catch (error) {
-      // The connection closes when the shim ends, and the container ends with the shim.
-      if (!(error instanceof RuntimeError) || error.type !== "NotRunning") throw error;
+    const killAtMs = performance.now() + graceSeconds * 1000;
+    while (!ended()) {
+      const { reconnects } = sandbox;
+      const graceMs = Math.max(0, Math.ceil(killAtMs - performance.now()));
+      try {
+        await sandbox.client.call({ type: "stop", containerId, graceMs });
+      } catch (error) {
+        // The sandbox is ending, and the container with it.
+        if (!(error instanceof RuntimeError) || error.type !== "NotRunning") throw error;
+      }
+      await sandbox.until(() => ended() || sandbox.reconnects !== reconnects);
     }
-    await sandbox.until(ended);
   }
 
   async removeContainer(containerId: string): Promise<void> {
@@ -474,9 +484,10 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   async #rewire(sandboxId: string): Promise<void> {
     const sandbox = this.#sandboxes.get(sandboxId);
-    if (!sandbox?.live || sandbox.record.stopped || sandbox.record.shimPid === undefined) return;
+    const pid = sandbox?.record.pausePid ?? sandbox?.record.shimPid;
+    if (!sandbox?.live || sandbox.record.stopped || pid === undefined) return;
     this.#world.log.warn("a pod's network device is gone; making it anew", { sandboxId });
-    await this.#attach(sandbox, sandbox.record.shimPid);
+    await this.#attach(sandbox, pid);
   }
 
   async #stopSandbox(sandboxId: string): Promise<void> {

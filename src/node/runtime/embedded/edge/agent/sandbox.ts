@@ -1,15 +1,15 @@
-/** One sandbox as the agent sees it: its shim, its record, the states of its containers. Edge file. */
-import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
+/** One sandbox as the agent sees it: its connection to the shim, its record, the states of its containers. Edge file. */
+import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { setNamespace, unmount, unshare } from "../../../../../lib/linux/edge/index.ts";
-import { CLONE, signals } from "../../../../../lib/linux/index.ts";
+import { isAlive, type ProcessIdentity, signalProcess, unmount } from "../../../../../lib/linux/edge/index.ts";
+import { signals } from "../../../../../lib/linux/index.ts";
 import { type CgroupResources, type DnsConfig, RuntimeError, type SandboxStatus } from "../../../types.ts";
 import { mountShm } from "./agent-binary.ts";
 import { type CgroupLayout, createCgroup, removeCgroupUpwards, signalCgroup, updateCgroup } from "../cgroup.ts";
 import { readJson, type StateFiles, writeJson } from "../files.ts";
-import { enterNewUserNamespace } from "./new-user-namespace.ts";
-import type { ShimGreeting } from "../../protocol.ts";
+import { unknownExit } from "../../exit-status.ts";
+import type { ShimSupervisor } from "./shim-supervisor.ts";
 import { ShimClient } from "./shim-client.ts";
 import {
   containerCgroup,
@@ -19,6 +19,7 @@ import {
   containerStatePath,
   createdState,
   type Paths,
+  pauseRecordPath,
   recordVersion,
   sandboxCgroup,
   sandboxPath,
@@ -26,7 +27,6 @@ import {
   sandboxRecordPath,
   type ShimConfig,
   shimConfigPath,
-  shimLogPath,
   shimSocketPath,
   shmPath,
 } from "../../records.ts";
@@ -34,11 +34,13 @@ import {
 export interface SandboxHost extends Paths {
   readonly cgroupRoot: string;
   readonly cgroups: CgroupLayout;
-  readonly agentCommand: readonly string[];
+  /** Absent: no shim may be started. */
+  readonly shim?: ShimSupervisor;
   readonly logSizeMax: number;
   readonly logFilesMax: number;
   readonly now: () => number;
   readonly stateFiles: StateFiles;
+  readonly warn: (message: string) => void;
   readonly changed: (sandboxId: string) => void;
 }
 
@@ -47,13 +49,15 @@ export interface ContainerEntry {
   state: ContainerState;
 }
 
-/** Exit of a container whose shim vanished. Its real exit code is lost. */
-const exitCodeUnknown = 255;
+/** Pause between attempts to start a shim, e.g. while the machine has no memory left. */
+const reconnectMs = 1_000;
 
 export class Sandbox {
   readonly client: ShimClient;
   readonly containers = new Map<string, ContainerEntry>();
   record: SandboxRecord;
+  /** How often the sandbox has got a new shim. Timers of `stop` requests are lost then. */
+  reconnects = 0;
   readonly #host: SandboxHost;
   readonly #waiting = new Set<() => void>();
   #unwatch: (() => void) | undefined;
@@ -61,14 +65,14 @@ export class Sandbox {
   constructor(host: SandboxHost, record: SandboxRecord) {
     this.#host = host;
     this.record = record;
-    this.client = new ShimClient(shimSocketPath(host, record.id));
+    this.client = new ShimClient(shimSocketPath(host, record.id), () => this.#revive());
   }
 
   get id(): string {
     return this.record.id;
   }
 
-  /** Whether the sandbox's shim answers. */
+  /** Whether the sandbox runs. It does so also while its shim is being replaced. */
   get live(): boolean {
     return this.#unwatch !== undefined;
   }
@@ -89,8 +93,8 @@ export class Sandbox {
     };
   }
 
-  /** Files, control group, /dev/shm and the shim. Resolves with the shim's pid; `serving` when it serves. */
-  spawn(): { readonly pid: number; readonly serving: Promise<void> } {
+  /** Files, control group, /dev/shm and the namespaces. Resolves with the pid of the pause process. */
+  async create(): Promise<number> {
     const host = this.#host;
     const { id, config } = this.record;
     const own = sandboxPath(host, id);
@@ -114,7 +118,10 @@ export class Sandbox {
       mkdirSync(shmPath(host, id), { recursive: true });
       mountShm(shmPath(host, id));
     }
-    return this.#spawnShim();
+    await host.shim?.call({ type: "create", sandboxId: id });
+    const pause = this.#pause();
+    if (!pause) throw new RuntimeError("CreateFailed", "the sandbox's pause process has ended");
+    return pause.pid;
   }
 
   /** Of one container, or without `containerId` of all together. */
@@ -123,18 +130,11 @@ export class Sandbox {
     updateCgroup(cgroups, containerCgroup(cgroupRoot, this.record.config, containerId), resources);
   }
 
-  /** Subscribes to the shim's container states. False when no shim answers. */
+  /** Subscribes to the states of the containers. False when the sandbox has ended. Rejects when no shim can be started. */
   async connect(): Promise<boolean> {
-    try {
-      this.#unwatch = await this.client.watch(
-        (containerId, state) => this.#changed(containerId, state),
-        () => this.#lost(),
-      );
-      return true;
-    } catch (error) {
-      if (error instanceof RuntimeError) return false;
-      throw error;
-    }
+    const unwatch = await this.#watch();
+    this.#unwatch = unwatch;
+    return unwatch !== undefined;
   }
 
   /** Disconnects from the shim, which goes on. */
@@ -145,7 +145,7 @@ export class Sandbox {
   }
 
   /** Throws when the disk is full: an agent that restarts removes sandboxes whose record is not complete. */
-  complete(change: Pick<SandboxRecord, "ips" | "shimPid">): void {
+  complete(change: Pick<SandboxRecord, "ips" | "pausePid">): void {
     this.record = { ...this.record, ...change, ready: true };
     writeJson(sandboxRecordPath(this.#host, this.id), this.record);
     this.#host.changed(this.id);
@@ -163,7 +163,7 @@ export class Sandbox {
       try {
         await this.client.call({ type: "shutdown" });
       } catch (error) {
-        // The shim is gone. Processes that it left are found by their control group.
+        // The sandbox has ended by itself. Processes that are left are found by their control group.
         if (!(error instanceof RuntimeError)) throw error;
       }
       // The shim tells how the containers ended. On a full disk there is no record of it.
@@ -172,10 +172,11 @@ export class Sandbox {
     this.bury();
   }
 
-  /** Reads the last states that the shim recorded, and kills containers that have lost their shim. */
+  /** Reads the last states that the shim recorded, and kills the processes that are left. */
   bury(): void {
     const host = this.#host;
     const { config } = this.record;
+    signalProcess(this.#pause());
     for (const [containerId, entry] of this.containers) {
       const group = containerCgroup(host.cgroupRoot, config, containerId);
       while (signalCgroup(host.cgroups, group, signals.SIGKILL) > 0);
@@ -184,8 +185,7 @@ export class Sandbox {
       if (entry.state.state !== "exited") entry.state = recorded ?? createdState;
       if (entry.state.state === "running") {
         const finishedAtMs = Math.floor(host.now());
-        const unknown = { exitCode: exitCodeUnknown, reason: "Unknown" };
-        entry.state = { ...entry.state, state: "exited", pid: 0, finishedAtMs, ...unknown };
+        entry.state = { ...entry.state, state: "exited", pid: 0, finishedAtMs, ...unknownExit };
       }
       const isRecorded = recorded?.state === entry.state.state;
       if (!isRecorded && entry.state.state === "exited") host.stateFiles.write(path, entry.state);
@@ -217,15 +217,61 @@ export class Sandbox {
 
   #changed(containerId: string, state: ContainerState): void {
     const entry = this.containers.get(containerId);
-    if (!entry) return;
+    // On a full disk, a new shim does not know of an exit that the old one has reported.
+    if (!entry || entry.state.state === "exited") return;
     entry.state = state;
     this.#wake();
     this.#host.changed(this.id);
   }
 
-  #lost(): void {
-    this.#unwatch = undefined;
-    this.bury();
+  async #watch(): Promise<(() => void) | undefined> {
+    try {
+      return await this.client.watch(
+        (containerId, state) => this.#changed(containerId, state),
+        () => void this.#reconnect(),
+      );
+    } catch (error) {
+      if (error instanceof RuntimeError) return undefined;
+      throw error;
+    }
+  }
+
+  /** The connection has closed, because either the shim or the sandbox has ended. */
+  async #reconnect(): Promise<void> {
+    // Lets `connect` finish, if the connection closed at once.
+    await Bun.sleep(0);
+    while (this.live) {
+      try {
+        const unwatch = await this.#watch();
+        if (!this.live) return unwatch?.();
+        this.#unwatch = unwatch;
+        this.reconnects++;
+        return unwatch ? this.#wake() : this.bury();
+      } catch (error) {
+        this.#host.warn(`cannot reach sandbox ${this.id}, whose containers go on: ${String(error)}`);
+        await Bun.sleep(reconnectMs);
+      }
+    }
+  }
+
+  /** Has a shim take over the sandbox. False when the sandbox has ended. */
+  async #revive(): Promise<boolean> {
+    const { shim } = this.#host;
+    if (!shim || !this.#pause()) return false;
+    try {
+      await shim.call({ type: "adopt", sandboxId: this.id, containerIds: [...this.containers.keys()] });
+      return true;
+    } catch (error) {
+      if (!(error instanceof RuntimeError)) throw error;
+      if (this.#pause()) this.#host.warn(`the shim cannot adopt sandbox ${this.id}: ${error.message}`);
+      return false;
+    }
+  }
+
+  /** Undefined when it has ended, and for sandboxes that have a shim of their own. */
+  #pause(): ProcessIdentity | undefined {
+    const identity = readJson<ProcessIdentity>(pauseRecordPath(this.#host, this.id));
+    return isAlive(identity) ? identity : undefined;
   }
 
   #wake(): void {
@@ -233,60 +279,6 @@ export class Sandbox {
     this.#waiting.clear();
     for (const resolve of waiting) resolve();
   }
-
-  /**
-   * Starts the shim inside new namespaces: this thread creates them, starts the shim, and returns to the host's
-   * namespaces without an await in between. The namespaces exist as long as the shim or a container does.
-   *
-   * A thread cannot enter a user namespace, so a process of its own makes it, with the others in it.
-   */
-  #spawnShim(): { readonly pid: number; readonly serving: Promise<void> } {
-    const { config, hostId } = this.record;
-    const kinds = [
-      ...(config.hostNetwork
-        ? []
-        : [
-            { name: "net", flag: CLONE.NEWNET },
-            { name: "uts", flag: CLONE.NEWUTS },
-          ]),
-      ...(config.hostIpc ? [] : [{ name: "ipc", flag: CLONE.NEWIPC }]),
-    ];
-    const own = kinds.map(({ name, flag }) => ({ flag, fd: openSync(`/proc/thread-self/ns/${name}`, "r") }));
-    const log = openSync(shimLogPath(this.#host, this.id), "a", 0o600);
-    const flags = kinds.reduce((all, { flag }) => all | flag, 0);
-    try {
-      if (hostId === undefined) unshare(flags);
-      else enterNewUserNamespace(hostId, kinds);
-      const child = Bun.spawn([...this.#host.agentCommand, "shim", shimConfigPath(this.#host, this.id)], {
-        stdin: "ignore",
-        stdout: "pipe",
-        stderr: log,
-        // The shim gets none of the agent's environment, which may hold secrets.
-        env: shimEnvironment(),
-        detached: true,
-      });
-      child.unref();
-      return { pid: child.pid, serving: readGreeting(child.stdout) };
-    } finally {
-      // If this fails, the agent's thread stays in the pod's network, so the process must end.
-      for (const { fd, flag } of own) setNamespace(fd, flag);
-      for (const { fd } of own) closeSync(fd);
-      closeSync(log);
-    }
-  }
-}
-
-function shimEnvironment(): Record<string, string> {
-  const kept = ["PATH", "HOME", "BUN_RUNTIME_TRANSPILER_CACHE_PATH"];
-  return Object.fromEntries(kept.flatMap((name) => (process.env[name] ? [[name, process.env[name]]] : [])));
-}
-
-async function readGreeting(stdout: ReadableStream<Uint8Array>): Promise<void> {
-  const text = await new Response(stdout).text();
-  if (text === "")
-    throw new RuntimeError("CreateFailed", "the sandbox's shim ended before it served; see its shim.log");
-  const greeting = JSON.parse(text) as ShimGreeting;
-  if (greeting.type === "error") throw new RuntimeError(greeting.errorType, greeting.message);
 }
 
 /** The host's settings, for a pod that has none of its own. */

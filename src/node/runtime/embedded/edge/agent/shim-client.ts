@@ -1,25 +1,62 @@
 /** The agent's side of the shim's socket. Edge file. */
 import { type ByteStream, type ExecOptions, type ProcessSession, RuntimeError } from "../../../types.ts";
 import { type Connection, connectShim } from "../connection.ts";
-import { type ExitEvent, type ShimAnswer, type ShimRequest, type StateEvent, streams } from "../../protocol.ts";
+import {
+  type ControlRequest,
+  type ExitEvent,
+  type ShimAnswer,
+  type ShimRequest,
+  type StateEvent,
+  streams,
+} from "../../protocol.ts";
 import type { ContainerState } from "../../records.ts";
 
+/** The shim has ended before its answer. The request may or may not have been done. */
+export class ConnectionLost extends RuntimeError {
+  constructor(cause: unknown) {
+    super("NotRunning", "the connection to the shim was lost", cause);
+  }
+}
+
+/** Sends the request and resolves when the shim says ok. After an error the connection is closed. */
+export async function ask(connection: Connection, request: ShimRequest | ControlRequest): Promise<void> {
+  connection.sendMessage(request);
+  let answer: ShimAnswer;
+  try {
+    answer = (await connection.nextMessage()) as ShimAnswer;
+  } catch (error) {
+    throw new ConnectionLost(error);
+  }
+  if (answer.type === "ok") return;
+  connection.end();
+  throw new RuntimeError(answer.errorType, answer.message);
+}
+
+/** Speaks to the socket of one sandbox. */
 export class ShimClient {
   readonly #path: string;
+  readonly #revive: () => Promise<boolean>;
 
-  constructor(socketPath: string) {
+  /** `revive` is called when no shim listens. It gets one to do so, or resolves with false if the sandbox has ended. */
+  constructor(socketPath: string, revive: () => Promise<boolean>) {
     this.#path = socketPath;
+    this.#revive = revive;
   }
 
-  /** One request, one answer; resolves when the shim says ok. */
+  /** Resolves when a shim says ok. If the shim ends first, the next one gets the request. */
   async call(request: ShimRequest): Promise<void> {
-    const connection = await this.#open(request);
-    connection.end();
+    for (;;) {
+      try {
+        return (await this.#open(request)).end();
+      } catch (error) {
+        if (!(error instanceof ConnectionLost)) throw error;
+      }
+    }
   }
 
   /**
-   * Follows the states of all containers. Resolves when connected; rejects when no shim is there. `lost` is called once
-   * if the shim goes away.
+   * Follows the states of all containers. Resolves when connected; rejects when the sandbox has ended. `lost` is called once
+   * if the shim or the sandbox ends.
    */
   async watch(changed: (containerId: string, state: ContainerState) => void, lost: () => void): Promise<() => void> {
     const connection = await this.#connect();
@@ -68,25 +105,19 @@ export class ShimClient {
   }
 
   async #connect(): Promise<Connection> {
-    try {
-      return await connectShim(this.#path);
-    } catch (error) {
-      throw new RuntimeError("NotRunning", "the sandbox is not running", error);
+    for (;;) {
+      try {
+        return await connectShim(this.#path);
+      } catch (error) {
+        if (!(await this.#revive())) throw new RuntimeError("NotRunning", "the sandbox is not running", error);
+      }
     }
   }
 
   async #open(request: ShimRequest): Promise<Connection> {
     const connection = await this.#connect();
-    connection.sendMessage(request);
-    let answer: ShimAnswer;
-    try {
-      answer = (await connection.nextMessage()) as ShimAnswer;
-    } catch (error) {
-      throw new RuntimeError("NotRunning", "the sandbox has ended", error);
-    }
-    if (answer.type === "ok") return connection;
-    connection.end();
-    throw new RuntimeError(answer.errorType, answer.message);
+    await ask(connection, request);
+    return connection;
   }
 }
 

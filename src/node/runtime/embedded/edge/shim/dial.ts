@@ -1,10 +1,12 @@
-/** TCP connections from inside the sandbox: the shim lives in its network namespace, so it just connects. Edge file. */
+/** TCP connections from inside a sandbox. Edge file. */
 import type { Socket } from "bun";
+import { inNetworkNamespace } from "../../../../../lib/linux/edge/index.ts";
 import { RuntimeError } from "../../../types.ts";
 import type { Connection } from "../connection.ts";
 import { streams } from "../../protocol.ts";
 
-export async function serveDial(connection: Connection, port: number): Promise<void> {
+/** `pause`: a pidfd of a process in the sandbox's network. */
+export async function serveDial(connection: Connection, pause: number, port: number): Promise<void> {
   let tail: Promise<void> = Promise.resolve();
   let drained: (() => void) | undefined;
   const write = async (socket: Socket<undefined>, bytes: Uint8Array) => {
@@ -17,28 +19,31 @@ export async function serveDial(connection: Connection, port: number): Promise<v
   };
   let ours: Socket<undefined> | undefined;
   try {
-    ours = await Bun.connect({
-      hostname: "127.0.0.1",
-      port,
-      allowHalfOpen: true,
-      socket: {
-        data: (socket, bytes) => {
-          void connection.send(streams.stdout, bytes.slice()).catch(() => undefined);
-          socket.pause();
-          void connection.room(streams.stdout).then(
-            () => socket.resume(),
-            () => socket.terminate(),
-          );
+    // For a numeric address Bun creates the socket at once, and so in the sandbox's network.
+    ours = await inNetworkNamespace(pause, () =>
+      Bun.connect({
+        hostname: "127.0.0.1",
+        port,
+        allowHalfOpen: true,
+        socket: {
+          data: (socket, bytes) => {
+            void connection.send(streams.stdout, bytes.slice()).catch(() => undefined);
+            socket.pause();
+            void connection.room(streams.stdout).then(
+              () => socket.resume(),
+              () => socket.terminate(),
+            );
+          },
+          drain: () => drained?.(),
+          end: () => connection.sendEnd(streams.stdout),
+          close: () => {
+            drained?.();
+            connection.sendEnd(streams.stdout);
+            connection.end();
+          },
         },
-        drain: () => drained?.(),
-        end: () => connection.sendEnd(streams.stdout),
-        close: () => {
-          drained?.();
-          connection.sendEnd(streams.stdout);
-          connection.end();
-        },
-      },
-    });
+      }),
+    );
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const text = code === "ECONNREFUSED" ? "connection refused" : message;

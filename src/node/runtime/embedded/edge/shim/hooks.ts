@@ -9,7 +9,9 @@ import { MS, signals } from "../../../../../lib/linux/index.ts";
 import { type ContainerHook, RuntimeError } from "../../../types.ts";
 import { writeJson } from "../files.ts";
 import { planHook } from "../../plan.ts";
-import { type ChildTable, openPipes } from "./shim-process.ts";
+import { goAhead } from "../../steps.ts";
+import type { Pause } from "./pause.ts";
+import { type ChildTable, closeAll, openPipes } from "./shim-process.ts";
 
 const ociVersion = "1.2.0";
 const timeoutMsMax = 60_000;
@@ -19,11 +21,13 @@ export interface HookGate {
   /** For the child: it writes to the first when its mounts are complete, and goes on when the second is readable. */
   readonly child: readonly [ready: number, go: number];
   /** To be called once, right after the fork. If a hook fails, it ends the child and rejects with StartFailed. */
-  run(pid: number): Promise<void>;
+  readonly run: (pid: number) => Promise<void>;
+  close(): void;
 }
 
 export interface HookOptions {
   readonly children: ChildTable;
+  readonly pause: Pause;
   readonly containerId: string;
   /** State of the container in OCI's form. `root` is its root file system. */
   readonly directory: string;
@@ -33,6 +37,7 @@ export interface HookOptions {
 export function openHookGate(options: HookOptions): HookGate {
   const [readyRead, readyWrite] = pipe();
   const [goRead, goWrite] = pipe();
+  const open = [readyWrite, goRead, readyRead, goWrite];
 
   async function runAll(pid: number): Promise<void> {
     const { value } = await Bun.file(readyRead).stream().getReader().read();
@@ -40,30 +45,27 @@ export function openHookGate(options: HookOptions): HookGate {
     if (!value) return;
     writeJson(join(options.directory, "config.json"), { ociVersion, root: { path: "root" } });
     for (const hook of options.hooks) await runHook(hook, pid, options);
-    writeSync(goWrite, "/");
+    writeSync(goWrite, goAhead);
   }
 
   return {
     child: [readyWrite, goRead],
     async run(pid) {
       // The child has its own copies of these descriptors.
-      closeSync(readyWrite);
-      closeSync(goRead);
+      closeAll(open.splice(0, 2));
       try {
         await runAll(pid);
       } catch (error) {
         kill(pid, signals.SIGKILL);
         throw error;
-      } finally {
-        closeSync(readyRead);
-        closeSync(goWrite);
       }
     },
+    close: () => closeAll(open.splice(0)),
   };
 }
 
 async function runHook(hook: ContainerHook, pid: number, options: HookOptions): Promise<void> {
-  const { children, containerId, directory } = options;
+  const { children, pause, containerId, directory } = options;
   const mountNamespace = openSync(`/proc/${pid}/ns/mnt`, "r");
   const host = cloneMountTree("/", { set: 0, propagation: MS.PRIVATE });
   const { child, stdin, stdout, stderr } = openPipes({ stdin: true, uid: 0 });
@@ -77,7 +79,10 @@ async function runHook(hook: ContainerHook, pid: number, options: HookOptions): 
     writeSync(stdin!, JSON.stringify(state));
     const plan = { mountNamespace, host, rootDirectory: join(directory, "root"), stdio: child, hook };
     const steps = (statusFd: number) => planHook({ ...plan, statusFd });
-    const { pid: hookPid, exited } = await children.start({ cloneFlags: 0, steps }, hook.path);
+    const { pid: hookPid, exited } = await children.start(
+      pause.inside({ cloneFlags: 0, files: [...own], steps }),
+      hook.path,
+    );
     close();
     // Kills the hook's whole process group: a surviving child would keep the output pipe open.
     const end = () => kill(-hookPid, signals.SIGKILL);

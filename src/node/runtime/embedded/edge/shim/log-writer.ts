@@ -6,7 +6,7 @@
  */
 import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, renameSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
-import { encodeLogRecord } from "../../../logs/cri-log-format.ts";
+import { encodeLogRecord, encodeLogRecords, type LogSpan } from "../../../logs/cri-log-format.ts";
 
 export interface LogWriterOptions {
   readonly path: string;
@@ -30,30 +30,28 @@ export class LogWriter {
 
   constructor(options: LogWriterOptions) {
     this.#options = options;
-    this.#append([]);
+    this.#append(new Uint8Array(0), 0);
   }
 
   write(stream: "stdout" | "stderr", bytes: Uint8Array): void {
     const rest = this.#rest[stream];
     const data = rest.byteLength === 0 ? bytes : Buffer.concat([rest, bytes]);
-    const time = this.#options.now();
-    const records: Uint8Array[] = [];
+    const spans: LogSpan[] = [];
     let start = 0;
     while (start < data.byteLength) {
       const newline = data.indexOf(0x0a, start);
       const end = newline < 0 ? data.byteLength : newline;
       if (end - start > lineBytesMax) {
-        const content = data.subarray(start, start + lineBytesMax);
-        records.push(encodeLogRecord({ time, stream, content, partial: true }));
+        spans.push({ start, end: start + lineBytesMax, partial: true });
         start += lineBytesMax;
         continue;
       }
       if (newline < 0) break;
-      records.push(encodeLogRecord({ time, stream, content: data.subarray(start, end), partial: false }));
+      spans.push({ start, end, partial: false });
       start = newline + 1;
     }
     this.#rest[stream] = data.slice(start);
-    this.#append(records);
+    this.#append(encodeLogRecords({ time: this.#options.now(), stream }, data, spans), spans.length);
   }
 
   /** The stream has ended: a last line without newline is a partial one. */
@@ -61,24 +59,23 @@ export class LogWriter {
     const content = this.#rest[stream];
     if (content.byteLength === 0) return;
     this.#rest[stream] = new Uint8Array(0);
-    this.#append([encodeLogRecord({ time: this.#options.now(), stream, content, partial: true })]);
+    this.#append(encodeLogRecord({ time: this.#options.now(), stream, content, partial: true }), 1);
   }
 
   close(): void {
     if (this.#fd !== undefined) closeSync(this.#fd);
   }
 
-  #append(records: readonly Uint8Array[]): void {
+  #append(records: Uint8Array, count: number): void {
     try {
       const fd = (this.#fd ??= this.#open());
-      if (records.length === 0) return;
-      const missing = this.#droppedLines === 0 ? [] : [this.#missingLines()];
-      writeWhole(fd, Buffer.concat([...missing, ...records]), this.#size);
+      if (count === 0) return;
+      writeWhole(fd, this.#droppedLines === 0 ? records : Buffer.concat([this.#missingLines(), records]), this.#size);
       this.#droppedLines = 0;
       this.#size = fstatSync(fd).size;
       if (this.#size >= this.#options.sizeMax) this.#rotate(fd);
     } catch {
-      this.#droppedLines += records.length;
+      this.#droppedLines += count;
     }
   }
 

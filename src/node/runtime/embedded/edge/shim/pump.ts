@@ -6,6 +6,15 @@ import { closeSync, writeSync } from "node:fs";
  */
 const lingerMs = 1000;
 
+/** A pump lets the others run after so many lines, so that a process that floods its output does not stop them. */
+const turnLines = 2_000;
+
+/** Resolves when all write ends of the pipe are closed. The descriptor stays open. */
+export async function endOfPipe(fd: number): Promise<void> {
+  const reader = Bun.file(fd).stream().getReader();
+  while (!(await reader.read()).done);
+}
+
 export class OutputPump {
   /** Resolves at the end of the stream; never rejects. The descriptor is closed then. */
   readonly done: Promise<void>;
@@ -34,7 +43,11 @@ export class OutputPump {
       this.#reading = false;
       clearTimeout(this.#timer);
       if (!chunk) return;
-      await take(chunk);
+      for (let start = 0, end; start < chunk.byteLength; start = end) {
+        end = endOfTurn(chunk, start);
+        await take(chunk.subarray(start, end));
+        await new Promise((resolve) => setImmediate(resolve));
+      }
     }
   }
 
@@ -50,6 +63,15 @@ export class OutputPump {
   #arm(): void {
     this.#timer = setTimeout(() => void this.#reader.cancel().catch(() => undefined), lingerMs);
   }
+}
+
+function endOfTurn(chunk: Uint8Array, start: number): number {
+  let end = start;
+  for (let lines = 0; lines < turnLines; lines++) {
+    end = chunk.indexOf(0x0a, end) + 1;
+    if (end === 0) return chunk.byteLength;
+  }
+  return end;
 }
 
 /** Delay before the next attempt when a terminal's input queue is full. The kernel does not signal when it has room. */

@@ -1,5 +1,5 @@
 /** One container in the shim: from plan to exit record. Edge file. */
-import { chownSync, closeSync, constants, fstatSync, openSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { chownSync, closeSync, existsSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { type Capability, parseCapabilityMask } from "../../capabilities.ts";
 import {
@@ -8,15 +8,18 @@ import {
   kill,
   type MountAttributes,
   openWithoutSymlinks,
+  pathsOnRemoteFileSystems,
   resizeTerminal,
   architecture,
 } from "../../../../../lib/linux/edge/index.ts";
 import { CLONE, MOUNT_ATTR, MS, signals } from "../../../../../lib/linux/index.ts";
 import { LayeredRoot } from "../../../images/edge/layered-root.ts";
+import type { ContainerExit } from "../../monitor-plan.ts";
 import { mountPoints } from "../../mount-points.ts";
 import { type HookGate, openHookGate } from "./hooks.ts";
-import { type DeviceMapping, type Mount, RuntimeError } from "../../../types.ts";
+import { type Mount, RuntimeError } from "../../../types.ts";
 import {
+  cgroupDirectories,
   type CgroupLayout,
   createCgroup,
   openCgroupProcs,
@@ -26,22 +29,32 @@ import {
 } from "../cgroup.ts";
 import { confineDevices } from "../device-cgroup.ts";
 import type { Connection } from "../connection.ts";
-import type { ExitStatus } from "../../exit-status.ts";
+import { unknownExit } from "../../exit-status.ts";
 import type { StateFiles } from "../files.ts";
+import { formatLogTime } from "../../../logs/cri-log-format.ts";
+import { givenDevice, hostDevices } from "./devices.ts";
+import { fenceLeftMs } from "./fence.ts";
 import { LogWriter } from "./log-writer.ts";
+import { Monitor } from "./monitor.ts";
+import type { Pause } from "./pause.ts";
+import type { OpenProgram } from "./programs.ts";
+import { spawnProgram } from "./spawn.ts";
+import { forward, serveSession } from "./session.ts";
+import { enterPidNamespace, forkSuccessor } from "../../steps.ts";
 import {
   type BindMount,
   type ContainerPlan,
+  type ContainerUsers,
   type DeviceNode,
   permittedDevices,
   planContainer,
   planExec,
+  planVolumeCheck,
   type ProcessPlan,
 } from "../../plan.ts";
 import { streams } from "../../protocol.ts";
-import type { UserNamespace } from "../../user-namespace.ts";
 import { InputPump, OutputPump } from "./pump.ts";
-import { type ChildTable, closeStdio, openPipes, openTerminalStdio, type Stdio } from "./shim-process.ts";
+import { type ChildTable, closeAll, closeStdio, openPipes, openTerminalStdio, type Stdio } from "./shim-process.ts";
 import {
   type ContainerRecord,
   containerCgroup,
@@ -50,6 +63,7 @@ import {
   containerStatePath,
   createdState,
   layersPath,
+  monitorRecordPath,
   sandboxPath,
   type SandboxRecord,
   type ShimConfig,
@@ -61,111 +75,152 @@ export interface ShimContext {
   readonly sandbox: SandboxRecord;
   readonly children: ChildTable;
   readonly cgroups: CgroupLayout | undefined;
-  /** Pid of the process that holds the shared PID namespace, if the pod has one. */
-  readonly pidNamespace: number | undefined;
+  readonly pause: Pause;
+  readonly openProgram: OpenProgram;
   /** Undefined when the container does not run. */
   readonly pidOf: (containerId: string) => number | undefined;
-  /** Absent: the users of the host. */
-  readonly users: UserNamespace | undefined;
-  /** Milliseconds since the epoch, with a fraction. */
-  readonly now: () => number;
-  readonly formatTime: (ms: number) => string;
-  /** Whether containers may run: the sandbox has no fence, or its fence has not ended. */
-  readonly mayRun: () => boolean;
   readonly changed: (container: ShimContainer) => void;
   readonly stateFiles: StateFiles;
+  readonly warn: (message: string) => void;
 }
+
+type FilesPlan = Omit<ContainerPlan, keyof ProcessPlan | "devptsFd" | "gate" | "users"> & {
+  readonly users: Omit<ContainerUsers, "pidFile"> | undefined;
+};
 
 export class ShimContainer {
   readonly record: ContainerRecord;
-  /** Resolves after the exit has been recorded. */
-  readonly exited: Promise<void>;
   state: ContainerState;
+  /** Rejects as `start` does. */
+  starting: Promise<void> | undefined;
   readonly #context: ShimContext;
   readonly #cgroup: string;
   readonly #attached = new Set<Connection>();
-  #starting: Promise<void> | undefined;
-  #exitRecorded!: () => void;
+  /** Resolves after the exit has been recorded. */
+  #finishing: Promise<void> | undefined;
+  #log: LogWriter | undefined;
   #input: InputPump | undefined;
   #controller: number | undefined;
+  /** Defined while signals may be sent to it. */
+  #pid: number | undefined;
   #killTimer: ReturnType<typeof setTimeout> | undefined;
   #killAt = Infinity;
-  #killReason: string | undefined;
+  #isEnding = false;
 
   constructor(context: ShimContext, record: ContainerRecord, state: ContainerState | undefined) {
     this.#context = context;
     this.record = record;
     this.state = state ?? createdState;
     this.#cgroup = containerCgroup(context.config.cgroupRoot, context.sandbox.config, record.id);
-    this.exited = new Promise((resolve) => (this.#exitRecorded = resolve));
-    if (this.state.state === "exited") this.#exitRecorded();
   }
 
   /** Idempotent; a second caller waits for the first. */
   start(): Promise<void> {
     if (this.state.state !== "created") return Promise.resolve();
-    this.#starting ??= this.#start();
-    return this.#starting;
+    this.starting ??= this.#start();
+    return this.starting;
+  }
+
+  /** Goes on where an earlier shim has ended. A container whose start it has not completed is killed. */
+  adopt(): void {
+    const { config, cgroups, warn } = this.#context;
+    let monitor: Monitor | undefined;
+    try {
+      monitor = Monitor.adopt(config, this.record);
+    } catch (error) {
+      warn(`cannot adopt container ${this.record.id}: ${String(error)}`);
+    }
+    if (this.state.state === "exited") return monitor?.discard();
+    if (monitor) return this.#follow(monitor);
+    const traces = [
+      monitorRecordPath(config, this.record.id),
+      ...(cgroups ? cgroupDirectories(cgroups, this.#cgroup) : []),
+    ];
+    if (!traces.some((path) => existsSync(path))) return;
+    this.starting = this.#destroyCgroup().then(() => this.#recordExit({ ...unknownExit, finishedAtMs: Date.now() }));
+  }
+
+  /** For the end of the pause process, at which the monitor kills the container. Resolves when the exit is recorded. */
+  async end(): Promise<void> {
+    this.#isEnding = true;
+    if (this.starting && this.state.state === "created") await this.#destroyCgroup();
+    await this.starting?.catch(() => undefined);
+    await this.#finishing;
+  }
+
+  /** Writes the lines that have no end yet. */
+  flushLog(): void {
+    for (const name of ["stdout", "stderr"] as const) this.#log?.end(name);
   }
 
   async #start(): Promise<void> {
-    const { config } = this.record;
+    try {
+      const { cgroups } = this.#context;
+      if (cgroups) createCgroup(cgroups, this.#cgroup, this.record.config.resources);
+      await this.#waitForVolumes();
+      this.#follow(await this.#spawn());
+    } catch (error) {
+      const failure = asStartFailed(error);
+      await this.#destroyCgroup();
+      const exitCode = exitCodeOfFailure(failure);
+      this.#recordExit({ finishedAtMs: Date.now(), exitCode, reason: "StartError", message: failure.message });
+      throw failure;
+    }
+  }
+
+  /** A volume whose server is gone must hang a child, not the shim. `end` kills that child. */
+  async #waitForVolumes(): Promise<void> {
+    const paths = await pathsOnRemoteFileSystems(this.record.config.mounts.map(({ hostPath }) => hostPath));
+    if (paths.length === 0) return;
+    const { cgroups } = this.#context;
+    const files = cgroups ? openCgroupProcs(cgroups, this.#cgroup) : [];
+    try {
+      await spawnProgram({ cloneFlags: 0, files, steps: () => planVolumeCheck(files, paths) }).started;
+    } finally {
+      closeAll(files);
+    }
+  }
+
+  async #spawn(): Promise<Monitor> {
+    const { config, process } = this.record;
+    const { cgroups, pause, sandbox } = this.#context;
+    if (this.#isEnding) throw new RuntimeError("StartFailed", "the sandbox has ended");
+    if (sandbox.config.isFenced && fenceLeftMs(pause.fence) === 0) {
+      throw new RuntimeError("StartFailed", "the node is out of touch with the cluster");
+    }
     const opened: number[] = [];
     let stdio: Stdio | undefined;
+    let gate: HookGate | undefined;
     try {
-      if (!this.#context.mayRun()) throw new RuntimeError("StartFailed", "the node is out of touch with the cluster");
-      const { cgroups, children, users } = this.#context;
-      const pidNamespace = this.#context.pidNamespace ?? this.#openTarget(opened);
-      if (cgroups) createCgroup(cgroups, this.#cgroup, config.resources);
-      const devices = (config.devices ?? []).map((each) => givenDevice(each, this.record.process.user));
-      if (cgroups && !config.security.privileged) confineDevices(cgroups, this.#cgroup, permittedDevices(devices));
-      const hostId = users?.hostId ?? 0;
+      const pidNamespace = pause.pidNamespace ?? this.#openTarget(opened);
+      const given = (config.devices ?? []).map((each) => givenDevice(each, process.user));
+      if (cgroups && !config.security.privileged) confineDevices(cgroups, this.#cgroup, permittedDevices(given));
+      const hostId = pause.users?.hostId ?? 0;
       const terminals = { ptmxmode: "0666", mode: "0620", gid: String(hostId + 5) };
       const devptsFd = createFileSystem("devpts", terminals, deviceAttributes);
       opened.push(devptsFd);
-      const uid = hostId + this.record.process.user.uid;
+      const uid = hostId + process.user.uid;
       stdio = config.tty ? openTerminalStdio(devptsFd, uid) : openPipes({ stdin: config.stdin, uid });
-      const gate = this.#openGate();
-      const plan = {
-        ...this.#containerPlan(
-          opened,
-          pidNamespace,
-          config.security.privileged ? [...hostDevices(), ...devices] : devices,
-        ),
-        ...this.#processPlan(stdio, opened),
-        ...{ devptsFd, gate: gate?.child },
-      };
-      let prepared: Promise<void> | undefined;
-      const starting = children.start(
-        {
-          cloneFlags: users ? CLONE.NEWNS : this.#ownNamespaces(),
-          ...(pidNamespace === undefined || users ? {} : { pidNamespace }),
-          steps: (statusFd) => planContainer({ ...plan, statusFd }),
-        },
-        this.record.process.argv[0] ?? "",
-        (born) => (prepared = gate?.run(born)),
-      );
-      const [{ pid, exited }] = await Promise.all([starting, prepared]);
+      gate = this.#openGate();
+      const devices = config.security.privileged ? [...hostDevices(), ...given] : given;
+      const { users, ...files } = this.#containerPlan(opened, pidNamespace, devices);
+      const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, gate: gate?.child };
+      const monitor = await Monitor.start({
+        ...{ paths: this.#context.config, container: this.record, pause, pidNamespace, streams: stdio },
+        program: this.#context.openProgram("monitor"),
+        cloneFlags: users ? CLONE.NEWNS : this.#ownNamespaces(),
+        steps: (statusFd, pidFile) => planContainer({ ...plan, statusFd, users: users && { ...users, pidFile } }),
+        files: [...opened, ...stdio.child, ...(gate?.child ?? [])],
+        prepare: gate?.run,
+      });
       closeStdio(stdio, "child");
-      this.#update({ state: "running", pid, startedAtMs: Math.floor(this.#context.now()) });
-      this.#pump(stdio, exited);
-      // The fence may have ended in the meantime.
-      if (!this.#context.mayRun()) this.kill("Fenced");
+      return monitor;
     } catch (error) {
       if (stdio) closeStdio(stdio, "all");
-      const failure = asStartFailed(error);
-      this.#removeCgroup();
-      this.#update({
-        state: "exited",
-        finishedAtMs: Math.floor(this.#context.now()),
-        exitCode: exitCodeOfFailure(failure),
-        reason: "StartError",
-        message: failure.message,
-      });
-      this.#exitRecorded();
-      throw failure;
+      throw error;
     } finally {
-      for (const fd of opened) closeSync(fd);
+      gate?.close();
+      closeAll(opened);
     }
   }
 
@@ -174,8 +229,10 @@ export class ShimContainer {
   }
 
   #sharesProcesses(): boolean {
-    const { pidNamespace, sandbox } = this.#context;
-    return pidNamespace !== undefined || sandbox.config.hostPid || this.record.config.targetContainerId !== undefined;
+    const { pause, sandbox } = this.#context;
+    return (
+      pause.pidNamespace !== undefined || sandbox.config.hostPid || this.record.config.targetContainerId !== undefined
+    );
   }
 
   /** The PID namespace of the target container, if there is one. */
@@ -190,18 +247,15 @@ export class ShimContainer {
   }
 
   #openGate(): HookGate | undefined {
-    const { config: shim, children } = this.#context;
+    const { config: shim, children, pause } = this.#context;
     const { id, config } = this.record;
     if (!config.hooks?.length) return undefined;
-    return openHookGate({ children, containerId: id, directory: containerPath(shim, id), hooks: config.hooks });
+    return openHookGate({ children, pause, containerId: id, directory: containerPath(shim, id), hooks: config.hooks });
   }
 
-  #containerPlan(
-    opened: number[],
-    pidNamespace: number | undefined,
-    devices: readonly DeviceNode[],
-  ): Omit<ContainerPlan, keyof ProcessPlan | "devptsFd" | "gate"> {
-    const { cgroups, config: shim, sandbox, users } = this.#context;
+  #containerPlan(opened: number[], pidNamespace: number | undefined, devices: readonly DeviceNode[]): FilesPlan {
+    const { cgroups, config: shim, sandbox } = this.#context;
+    const { users } = this.#context.pause;
     const { security } = this.record.config;
     const open = (path: string, attributes: Partial<MountAttributes> = {}) => {
       const fd = cloneMountTree(path, { set: 0, propagation: MS.PRIVATE, ...attributes });
@@ -254,7 +308,7 @@ export class ShimContainer {
   }
 
   #openMounts(opened: number[]): readonly BindMount[] {
-    const { config: shim, sandbox, users } = this.#context;
+    const { config: shim, sandbox, pause } = this.#context;
     const { config } = this.record;
     const { security } = config;
     const given = new Set(config.mounts.map((mount) => mount.containerPath));
@@ -275,7 +329,7 @@ export class ShimContainer {
     );
     return mounts.map((mount) => {
       const set = (mount.readOnly ? MOUNT_ATTR.RDONLY : 0) | (security.privileged ? 0 : MOUNT_ATTR.NODEV);
-      const userNamespace = users?.namespace;
+      const userNamespace = pause.users?.namespace;
       const { isRecursiveReadOnly, propagation } = mount;
       const fd = cloneSource(mount, {
         set,
@@ -289,80 +343,78 @@ export class ShimContainer {
     });
   }
 
-  #pump(stdio: Stdio, exited: Promise<ExitStatus>): void {
-    const { config } = this.#context;
-    const log = this.record.config.logPath
-      ? new LogWriter({
-          path: join(this.#context.sandbox.config.logDirectory, this.record.config.logPath),
-          sizeMax: config.logSizeMax,
-          filesMax: config.logFilesMax,
-          now: () => this.#context.formatTime(this.#context.now()),
-        })
-      : undefined;
+  #follow(monitor: Monitor): void {
+    const { config, sandbox } = this.#context;
+    const { logPath } = this.record.config;
+    const { stdin, stdout, stderr, terminal } = monitor.streams;
+    this.#pid = monitor.pid;
+    this.#update({ state: "running", pid: monitor.pid, startedAtMs: monitor.startedAtMs });
+    if (logPath) {
+      this.#log = new LogWriter({
+        path: join(sandbox.config.logDirectory, logPath),
+        sizeMax: config.logSizeMax,
+        filesMax: config.logFilesMax,
+        now: () => formatLogTime(Date.now() + (performance.now() % 1)),
+      });
+    }
     const take = (name: "stdout" | "stderr") => async (bytes: Uint8Array) => {
-      log?.write(name, bytes);
+      this.#log?.write(name, bytes);
       await Promise.all([...this.#attached].map((connection) => forward(connection, streams[name], bytes)));
     };
-    const pumps = [new OutputPump(stdio.stdout, take("stdout"))];
-    if (stdio.stderr !== undefined) pumps.push(new OutputPump(stdio.stderr, take("stderr")));
-    if (stdio.stdin !== undefined) this.#input = new InputPump(stdio.stdin, { terminal: stdio.terminal });
-    if (stdio.terminal) this.#controller = stdio.stdout;
-    void this.#finish(exited, pumps, log);
+    const pumps = [new OutputPump(stdout, take("stdout"))];
+    if (stderr !== undefined) pumps.push(new OutputPump(stderr, take("stderr")));
+    if (stdin !== undefined) this.#input = new InputPump(stdin, { terminal });
+    if (terminal) this.#controller = stdout;
+    // The number of a closed file may go to the terminal of another pod.
+    void pumps[0]!.done.then(() => (this.#controller = undefined));
+    this.#finishing = this.#finish(monitor, pumps);
   }
 
-  async #finish(exited: Promise<ExitStatus>, pumps: readonly OutputPump[], log: LogWriter | undefined): Promise<void> {
-    const status = await exited;
-    const finishedAtMs = Math.floor(this.#context.now());
+  async #finish(monitor: Monitor, pumps: readonly OutputPump[]): Promise<void> {
+    const exit = await monitor.exited;
+    this.#pid = undefined;
     clearTimeout(this.#killTimer);
-    this.#killRest();
-    this.#controller = undefined;
+    const { cgroups } = this.#context;
+    const isOutOfMemory = cgroups !== undefined && exit?.exitCode !== 0 && readOomKills(cgroups, this.#cgroup) > 0;
+    await this.#destroyCgroup();
     this.#input?.close();
     for (const pump of pumps) pump.processEnded();
     await Promise.all(pumps.map((pump) => pump.done));
-    for (const name of ["stdout", "stderr"] as const) log?.end(name);
-    log?.close();
-    const { cgroups } = this.#context;
-    const outOfMemory = cgroups !== undefined && status.exitCode !== 0 && readOomKills(cgroups, this.#cgroup) > 0;
-    const reason = this.#killReason ?? (outOfMemory ? "OOMKilled" : status.exitCode === 0 ? "Completed" : "Error");
-    this.#removeCgroup();
-    this.#update({ state: "exited", pid: 0, finishedAtMs, ...status, reason });
+    this.flushLog();
+    this.#log?.close();
+    this.#recordExit(exit ? describeExit(exit, isOutOfMemory) : { ...unknownExit, finishedAtMs: Date.now() });
+    monitor.release();
     for (const connection of this.#attached) {
-      connection.sendMessage({ type: "exit", exitCode: status.exitCode });
+      connection.sendMessage({ type: "exit", exitCode: this.state.exitCode });
       connection.end();
     }
-    this.#exitRecorded();
   }
 
-  /** The kernel ends all processes of an own PID namespace. In a shared one they are killed here. */
-  #killRest(): void {
+  /** Kills the processes that are left, as in a shared PID namespace. One that hangs in the kernel delays only its container. */
+  async #destroyCgroup(): Promise<void> {
     const { cgroups } = this.#context;
-    if (!cgroups || !this.#sharesProcesses()) return;
-    while (signalCgroup(cgroups, this.#cgroup, signals.SIGKILL) > 0);
-  }
-
-  #removeCgroup(): void {
-    const { cgroups } = this.#context;
-    // The group is busy only while a process is still dying. Removing the sandbox tries again.
-    if (cgroups) removeCgroup(cgroups, this.#cgroup);
+    if (!cgroups) return;
+    for (let pauseMs = 1; !removeCgroup(cgroups, this.#cgroup); pauseMs = Math.min(2 * pauseMs, 1000)) {
+      // A process is still dying, or the container has made groups of its own. Removing the sandbox tries again.
+      if (signalCgroup(cgroups, this.#cgroup, signals.SIGKILL) === 0) return;
+      await Bun.sleep(pauseMs);
+    }
   }
 
   /** Stop signal now, SIGKILL when the grace has passed. An earlier deadline wins over a later one. */
   stop(graceMs: number): void {
-    if (this.state.state !== "running") return;
-    const { now } = this.#context;
-    if (graceMs <= 0) return this.kill();
-    if (this.#killAt === Infinity) kill(this.state.pid, this.record.stopSignal);
-    if (now() + graceMs >= this.#killAt) return;
-    this.#killAt = now() + graceMs;
+    if (this.#pid === undefined) return;
+    if (graceMs <= 0) return this.#signal(signals.SIGKILL);
+    if (this.#killAt === Infinity) this.#signal(this.record.stopSignal);
+    const killAt = performance.now() + graceMs;
+    if (killAt >= this.#killAt) return;
+    this.#killAt = killAt;
     clearTimeout(this.#killTimer);
-    this.#killTimer = setTimeout(() => this.kill(), graceMs);
+    this.#killTimer = setTimeout(() => this.#signal(signals.SIGKILL), graceMs);
   }
 
-  /** `reason` appears in the container's state. */
-  kill(reason?: string): void {
-    if (this.state.state !== "running" || this.state.pid <= 0) return;
-    this.#killReason ??= reason;
-    kill(this.state.pid, signals.SIGKILL);
+  #signal(signal: number): void {
+    if (this.#pid !== undefined) kill(this.#pid, signal);
   }
 
   /** Serves one exec session on the connection, up to its exit. Rejects when it cannot start. */
@@ -370,9 +422,8 @@ export class ShimContainer {
     connection: Connection,
     request: { readonly command: readonly string[]; readonly tty: boolean; readonly stdin: boolean },
   ): Promise<void> {
-    if (this.state.state !== "running")
-      throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
-    const root = `/proc/${this.state.pid}`;
+    if (this.#pid === undefined) throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
+    const root = `/proc/${this.#pid}`;
     const opened: number[] = [];
     const openFile = (path: string) => {
       const fd = openSync(path, "r");
@@ -380,7 +431,8 @@ export class ShimContainer {
       return fd;
     };
     const { user, env } = this.record.process;
-    const { users } = this.#context;
+    const { pause, children } = this.#context;
+    const { users } = pause;
     const uid = (users?.hostId ?? 0) + user.uid;
     let stdio: Stdio | undefined;
     try {
@@ -396,21 +448,21 @@ export class ShimContainer {
       const kinds = this.#context.cgroups ? (["cgroup", "mnt"] as const) : (["mnt"] as const);
       const namespaces = kinds.map((kind) => ({ kind, fd: openFile(`${root}/ns/${kind}`) }));
       const pidNamespace = openFile(`${root}/ns/pid`);
-      const { pid, exited } = await this.#context.children.start(
-        {
-          cloneFlags: 0,
-          pidNamespace,
-          steps: (statusFd) => planExec({ ...process, process: spec, statusFd, namespaces, users }),
-        },
-        request.command[0] ?? "",
-      );
+      // Only a second process enters the container's PID namespace: the first one is born with the files of all pods.
+      const steps = (statusFd: number) => [
+        ...enterPidNamespace(pidNamespace),
+        ...forkSuccessor(0, statusFd),
+        ...planExec({ ...process, process: spec, statusFd, namespaces, users }),
+      ];
+      const program = pause.inside({ cloneFlags: 0, files: [...opened, ...stdio.child], steps });
+      const { pid, exited } = await children.start(program, request.command[0] ?? "");
       closeStdio(stdio, "child");
       serveSession({ connection, stdio, pid, exited });
     } catch (error) {
       if (stdio) closeStdio(stdio, "all");
       throw asStartFailed(error);
     } finally {
-      for (const fd of opened) closeSync(fd);
+      closeAll(opened);
     }
   }
 
@@ -434,6 +486,10 @@ export class ShimContainer {
     });
   }
 
+  #recordExit(exit: Partial<ContainerState>): void {
+    this.#update({ ...exit, state: "exited", pid: 0 });
+  }
+
   #update(change: Partial<ContainerState>): void {
     this.state = { ...this.state, ...change };
     this.#context.stateFiles.write(containerStatePath(this.#context.config, this.record.id), this.state);
@@ -441,61 +497,10 @@ export class ShimContainer {
   }
 }
 
-interface SessionOptions {
-  readonly connection: Connection;
-  readonly stdio: Stdio;
-  readonly pid: number;
-  readonly exited: Promise<ExitStatus>;
-}
-
-function serveSession({ connection, stdio, pid, exited }: SessionOptions): void {
-  const input = stdio.stdin === undefined ? undefined : new InputPump(stdio.stdin, { terminal: stdio.terminal });
-  let running = true;
-  connection.sendMessage({ type: "ok" });
-  connection.handle({
-    data: (stream, bytes) => {
-      void (input?.write(bytes) ?? Promise.resolve())
-        // The peer has closed this stream. The bytes are dropped.
-        .catch(() => undefined)
-        .then(() => connection.acknowledge(stream, bytes.byteLength));
-    },
-    end: () => input?.end(),
-    resize: (size) => {
-      if (running && stdio.terminal) resizeTerminal(stdio.stdout, size);
-    },
-    close: () => {
-      // The process leads its own session, so its whole process group is killed.
-      if (running) kill(-pid, signals.SIGKILL);
-    },
-  });
-  const outputs = [{ stream: streams.stdout, fd: stdio.stdout }];
-  if (stdio.stderr !== undefined) outputs.push({ stream: streams.stderr as 1, fd: stdio.stderr });
-  const pumps = outputs.map(({ stream, fd }) => {
-    const pump = new OutputPump(fd, (bytes) => forward(connection, stream, bytes));
-    void pump.done.then(() => connection.sendEnd(stream));
-    return pump;
-  });
-  void exited.then(async ({ exitCode }) => {
-    running = false;
-    input?.close();
-    for (const pump of pumps) pump.processEnded();
-    await Promise.all(pumps.map((pump) => pump.done));
-    connection.sendMessage({ type: "exit", exitCode });
-    connection.end();
-  });
-}
-
-/**
- * Waits for room, so that at most one window of bytes is under way. After the connection is lost, bytes are dropped.
- */
-async function forward(connection: Connection, stream: number, bytes: Uint8Array): Promise<void> {
-  if (connection.closed) return;
-  try {
-    void connection.send(stream, bytes).catch(() => undefined);
-    await connection.room(stream);
-  } catch {
-    return;
-  }
+function describeExit({ isFenced, ...exit }: ContainerExit, isOutOfMemory: boolean): Partial<ContainerState> {
+  if (isFenced) return { ...exit, reason: "Fenced" };
+  if (isOutOfMemory) return { ...exit, reason: "OOMKilled" };
+  return { ...exit, reason: exit.exitCode === 0 ? "Completed" : "Error" };
 }
 
 const filesMaxWanted = 1048576;
@@ -508,35 +513,6 @@ function isHeld(capability: Capability): boolean {
   const mask = /^CapPrm:\s*([0-9a-f]+)$/m;
   held ??= new Set(parseCapabilityMask(mask.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"));
   return held.has(capability);
-}
-
-/** All devices of the host, for privileged containers. */
-function hostDevices(): readonly DeviceNode[] {
-  const left = new Set(["pts", "shm", "mqueue", "fd", "ptmx", "console"]);
-  const found: DeviceNode[] = [];
-  const visit = (directory: string) => {
-    for (const entry of readdirSync(directory, { withFileTypes: true })) {
-      const path = join(directory, entry.name);
-      if (directory === "/dev" && left.has(entry.name)) continue;
-      if (entry.isDirectory()) visit(path);
-      else if (entry.isCharacterDevice() || entry.isBlockDevice()) {
-        const { mode, rdev } = statSync(path);
-        found.push({ path, mode, device: rdev });
-      }
-    }
-  };
-  visit("/dev");
-  return found;
-}
-
-function givenDevice(
-  { hostPath, containerPath, mode = 0o666, uid, gid }: DeviceMapping,
-  user: { readonly uid: number; readonly gid: number },
-): DeviceNode {
-  const { mode: type, rdev } = statSync(hostPath);
-  if (rdev === 0) throw new RuntimeError("StartFailed", `${hostPath} is no device`);
-  const owner = { uid: uid ?? user.uid, gid: gid ?? user.gid };
-  return { path: containerPath, hostPath, mode: (type & constants.S_IFMT) | mode, device: rdev, owner };
 }
 
 function asStartFailed(error: unknown): RuntimeError {

@@ -2,19 +2,22 @@
 import { closeSync, fchownSync, openSync } from "node:fs";
 import { duplicate, openTerminal, pipe, reapChild, SystemCallError } from "../../../../../lib/linux/edge/index.ts";
 import { errnos, errnoText } from "../../../../../lib/linux/index.ts";
-import { spawnProgram, type SpawnOptions } from "./spawn.ts";
+import { spawnProgram, type SpawnOptions, type StepFailure } from "./spawn.ts";
 import { RuntimeError } from "../../../types.ts";
 import { decodeExitStatus, type ExitStatus } from "../../exit-status.ts";
 import { describeFailure } from "../../plan.ts";
 
-export interface Stdio {
-  /** The child's descriptors 0, 1, 2, …. The shim closes its copies after the start. */
-  readonly child: readonly [number, number, number];
-  /** The shim's ends. */
+/** The shim's ends of the standard streams of a process. */
+export interface Streams {
   readonly stdin: number | undefined;
   readonly stdout: number;
   readonly stderr: number | undefined;
   readonly terminal: boolean;
+}
+
+export interface Stdio extends Streams {
+  /** The child's descriptors 0, 1, 2, …. The shim closes its copies after the start. */
+  readonly child: readonly [number, number, number];
 }
 
 export function openPipes(options: { readonly stdin: boolean; readonly uid: number }): Stdio {
@@ -54,15 +57,25 @@ export function openTerminalStdio(directory: number, uid: number): Stdio {
 
 export function closeStdio(stdio: Stdio, side: "child" | "all"): void {
   const own = side === "all" ? [stdio.stdin, stdio.stdout, stdio.stderr] : [];
-  for (const fd of new Set([...stdio.child, ...own])) if (fd !== undefined) closeSync(fd);
+  closeAll([...stdio.child, ...own]);
+}
+
+export function closeAll(fds: readonly (number | undefined)[]): void {
+  for (const fd of new Set(fds)) if (fd !== undefined) closeSync(fd);
+}
+
+export function startFailure({ step, errno }: StepFailure, command: string): RuntimeError {
+  // Without a step, no directory of $PATH has the command.
+  const cause = new SystemCallError("execve", step ? errno : errnos.ENOENT);
+  return new RuntimeError("StartFailed", describeFailure(step, errnoText(errno), command), cause);
 }
 
 /** The children by pid. The SIGCHLD handler is installed once per process. */
 export class ChildTable {
   readonly #waiting = new Map<number, (status: ExitStatus) => void>();
-  /** Exits of children that may turn out to be the successor of one that is starting. */
+  /** Exits of children that may turn out to be one that is starting. */
   readonly #unknown = new Map<number, ExitStatus>();
-  #withSuccessor = 0;
+  #starting = 0;
 
   constructor() {
     process.on("SIGCHLD", () => this.#reap());
@@ -70,29 +83,20 @@ export class ChildTable {
 
   /**
    * Runs the plan. Resolves at the child's execve; rejects with StartFailed and the message of the step that failed.
-   * `exited` never rejects. `onBorn` is told the pid before all that.
+   * `exited` never rejects. After a `forkSuccessor`, both `pid` and `exited` are those of the successor.
    */
   async start(
     options: SpawnOptions,
     command: string,
-    onBorn?: (pid: number) => void,
   ): Promise<{ readonly pid: number; readonly exited: Promise<ExitStatus> }> {
-    const { pid: first, successor, started } = spawnProgram(options);
-    let pid = first;
-    if (successor) {
-      this.#withSuccessor++;
-      pid = (await successor) ?? first;
-      this.#withSuccessor--;
-    }
+    const { pid: first, reportedPid, started } = spawnProgram(options);
+    this.#starting++;
+    const pid = (await reportedPid) ?? first;
+    this.#starting--;
     const exited = this.#exitOf(pid);
-    onBorn?.(pid);
     const failure = await started;
-    if (!failure) return { pid, exited };
-    await exited;
-    const { step, errno } = failure;
-    // Without a step, no directory of $PATH has the command.
-    const cause = new SystemCallError("execve", step ? errno : errnos.ENOENT);
-    throw new RuntimeError("StartFailed", describeFailure(step, errnoText(errno), command), cause);
+    if (failure) throw startFailure(failure, command);
+    return { pid, exited };
   }
 
   #exitOf(pid: number): Promise<ExitStatus> {
@@ -102,7 +106,7 @@ export class ChildTable {
     this.#reap();
     const early = this.#unknown.get(pid);
     if (early) this.#settle(pid, early);
-    if (this.#withSuccessor === 0) this.#unknown.clear();
+    if (this.#starting === 0) this.#unknown.clear();
     return promise;
   }
 
@@ -118,6 +122,6 @@ export class ChildTable {
     const waiting = this.#waiting.get(pid);
     this.#waiting.delete(pid);
     if (waiting) waiting(status);
-    else if (this.#withSuccessor > 0) this.#unknown.set(pid, status);
+    else if (this.#starting > 0) this.#unknown.set(pid, status);
   }
 }

@@ -7,56 +7,33 @@
  * tested without starting anything.
  */
 import { cc, ptr } from "bun:ffi";
-import { closeSync, openSync, writeSync } from "node:fs";
+import { closeSync, writeSync } from "node:fs";
 import {
   createMemoryFile,
+  duplicate,
   pipe,
   Arena,
   SystemCallError,
   systemCallNumber,
 } from "../../../../../lib/linux/edge/index.ts";
-import { type ErrnoName, errnos, SIGCHLD, type SystemCall } from "../../../../../lib/linux/index.ts";
-
-export type Argument =
-  | number
-  | bigint
-  /** Passed as a pointer to the NUL-terminated text. */
-  | string
-  /** Passed as a pointer to the bytes. */
-  | Uint8Array
-  /** Passed as a pointer to 8-byte words, e.g. a structure, or an argv that ends with 0. */
-  | { readonly words: readonly Argument[] }
-  /** The result of an earlier step, e.g. a file descriptor. */
-  | { readonly resultOf: Step };
-
-export interface Step {
-  readonly call: SystemCall;
-  readonly args: readonly Argument[];
-  /** For the error message, e.g. `mount proc on /proc`. */
-  readonly what: string;
-  /** Errors after which the program goes on … */
-  readonly tolerate?: readonly ErrnoName[];
-  /** … leaving out this many steps. */
-  readonly skip?: number;
-}
+import { errnos, SIGCHLD } from "../../../../../lib/linux/index.ts";
+import { type Argument, closeAllBut, pidMark, type Step } from "../../steps.ts";
+import { unplacedFdMin } from "../../resident.ts";
 
 export interface SpawnOptions {
   /** Gets the descriptor on which the child reports a failure: close-on-exec, and not to be closed before that. */
   readonly steps: (statusFd: number) => readonly Step[];
   /** New namespaces for the child (CLONE.NEW…). */
   readonly cloneFlags: number;
-  /** PID namespace of the child. */
-  readonly pidNamespace?: number;
+  /** The descriptors that the steps use. The child closes all others first, because they belong to other pods. */
+  readonly files: readonly (number | undefined)[];
 }
 
 export interface Spawned {
   readonly pid: number;
-  /**
-   * For programs with a `clone` step: the pid of the new process, which runs the rest. The first one ends then. Undefined if it
-   * did not get that far.
-   */
-  readonly successor?: Promise<number | undefined>;
-  /** Resolves with undefined when execve has succeeded, else with the step that failed. */
+  /** The pid that a `fork` among the steps reports. Undefined if none does. */
+  readonly reportedPid: Promise<number | undefined>;
+  /** Resolves with undefined when all processes of the program have reached execve or their exit, else with the step that failed. */
   readonly started: Promise<StepFailure | undefined>;
 }
 
@@ -67,8 +44,6 @@ export interface StepFailure {
 }
 
 const stepsMax = 4096;
-/** In the place of a step's index: the second word is a pid. */
-const successorMark = -1;
 const wordsPerStep = 10;
 
 const source = `
@@ -77,20 +52,16 @@ int *__errno_location(void);
 struct step { long number; long args[6]; unsigned long references; unsigned long tolerate; long skip; };
 struct request {
   struct step *steps; long count; long flags; long status;
-  long namespace; long ownNamespace;
-  long write; long exit; long clone; long setns; long sigprocmask;
+  long write; long exit; long clone; long sigprocmask;
 };
 long spawn(struct request *q) {
   unsigned long all = -1, before = 0;
   long results[${stepsMax}], failure[2], pid, i, j;
-  q->namespace < 0 || (pid = syscall(q->setns, q->namespace, 0x20000000L));
-  if (q->namespace >= 0 && pid < 0) return -*__errno_location();
   syscall(q->sigprocmask, 2L, &all, &before, 8L);
   pid = syscall(q->clone, q->flags, 0L, 0L, 0L, 0L);
   if (pid != 0) {
     if (pid < 0) pid = -*__errno_location();
     syscall(q->sigprocmask, 2L, &before, 0L, 8L);
-    if (q->namespace >= 0 && syscall(q->setns, q->ownNamespace, 0x20000000L) < 0) return -1000;
     return pid;
   }
   failure[0] = q->count;
@@ -100,13 +71,8 @@ long spawn(struct request *q) {
     for (j = 0; j < 6; j++)
       if (s->references >> j & 1) s->args[j] = results[s->args[j]];
     results[i] = syscall(s->number, s->args[0], s->args[1], s->args[2], s->args[3], s->args[4], s->args[5]);
-    if (s->number == q->clone && results[i] > 0) {
-      failure[0] = ${successorMark};
-      failure[1] = results[i];
-      syscall(q->write, q->status, failure, 16L);
-      syscall(q->exit, 0L);
-    }
-    if (results[i] == -1) {
+    if (s->number == q->clone && results[i] == 0) i += s->skip;
+    else if (results[i] == -1) {
       long e = *__errno_location();
       if (e < 64 && (s->tolerate >> e & 1)) { i += s->skip; continue; }
       failure[0] = i;
@@ -138,55 +104,47 @@ function compile(): SpawnFunction {
   }
 }
 
-/** Compiles ahead of the first use. */
-export function prepareSpawn(): void {
-  compiled ??= compile();
-}
-
-/** Starts the program. Throws only when the fork fails. The caller must reap the child. */
+/** Starts the program with all signals blocked. Throws only when the fork fails. The caller must reap the child. */
 export function spawnProgram(options: SpawnOptions): Spawned {
   compiled ??= compile();
   const arena = new Arena();
-  const [statusRead, statusWrite] = pipe();
-  const own = options.pidNamespace === undefined ? -1 : openSync("/proc/thread-self/ns/pid", "r");
+  const [statusRead, low] = pipe();
+  let statusWrite = low;
   try {
-    const steps = options.steps(statusWrite);
+    statusWrite = duplicate(low, unplacedFdMin);
+    closeSync(low);
+    const kept = [statusWrite, ...options.files.filter((fd) => fd !== undefined)];
+    const steps = [...closeAllBut(kept), ...options.steps(statusWrite)];
     if (steps.length > stepsMax) throw new Error(`a program has at most ${stepsMax} steps, this has ${steps.length}`);
     const request = BigInt64Array.from([
       arena.words(encodeSteps(steps, arena)),
       BigInt(steps.length),
       BigInt(options.cloneFlags | SIGCHLD),
       BigInt(statusWrite),
-      BigInt(options.pidNamespace ?? -1),
-      BigInt(own),
-      ...(["write", "exit_group", "clone", "setns", "rt_sigprocmask"] as const).map((call) =>
-        BigInt(systemCallNumber(call)),
-      ),
+      ...(["write", "exit_group", "clone", "rt_sigprocmask"] as const).map((call) => BigInt(systemCallNumber(call))),
     ]);
     const pid = Number(compiled(ptr(request)));
-    if (pid === -1000) throw new Error("cannot return to the own PID namespace");
     if (pid < 0) throw new SystemCallError("clone", -pid);
     const reports = readReports(statusRead);
     const started = reports.failure.then((failure) => failure && { ...failure, step: steps[failure.index] });
-    return { pid, started, ...(steps.some(({ call }) => call === "clone") ? { successor: reports.successor } : {}) };
+    return { pid, started, reportedPid: reports.pid };
   } catch (error) {
     closeSync(statusRead);
     throw error;
   } finally {
     closeSync(statusWrite);
-    if (own >= 0) closeSync(own);
     arena.release();
   }
 }
 
 interface Reports {
-  readonly successor: Promise<number | undefined>;
+  readonly pid: Promise<number | undefined>;
   readonly failure: Promise<{ readonly index: number; readonly errno: number } | undefined>;
 }
 
 /** Reads pairs of words up to the end, which comes with execve or with the end of the process. */
 function readReports(fd: number): Reports {
-  const successor = Promise.withResolvers<number | undefined>();
+  const pid = Promise.withResolvers<number | undefined>();
   async function read() {
     let rest = new Uint8Array(0);
     let failure: { readonly index: number; readonly errno: number } | undefined;
@@ -194,17 +152,17 @@ function readReports(fd: number): Reports {
       rest = Uint8Array.from([...rest, ...chunk]);
       for (; rest.byteLength >= 16; rest = rest.slice(16)) {
         const [first, second] = [...new BigInt64Array(rest.buffer, 0, 2)].map(Number) as [number, number];
-        if (first === successorMark) successor.resolve(second);
-        else failure = { index: first, errno: second };
+        if (first === pidMark) pid.resolve(second);
+        else failure ??= { index: first, errno: second };
       }
     }
     return failure;
   }
   const failure = read().finally(() => {
-    successor.resolve(undefined);
+    pid.resolve(undefined);
     closeSync(fd);
   });
-  return { successor: successor.promise, failure };
+  return { pid: pid.promise, failure };
 }
 
 function encodeSteps(steps: readonly Step[], arena: Arena): bigint[] {

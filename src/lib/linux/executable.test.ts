@@ -1,0 +1,28 @@
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { testFolder } from "../../../test/support/test-folder.ts";
+import { assemble, type Call } from "./executable.ts";
+
+const emulators = { x64: "qemu-x86_64-static", arm64: "qemu-aarch64-static" };
+
+/** Copies its input over the first bytes of its data, prints the data, and exits with a code from the input. */
+const calls: readonly Call[] = [
+  ["read", 0, { addressOf: 0 }, 4],
+  ["write", 1, { addressOf: 4 }, 5],
+  ["exit_group", { valueAt: 0 }],
+];
+
+for (const architecture of ["x64", "arm64"] as const) {
+  const emulator = Bun.which(emulators[architecture]);
+  const runner = process.arch === architecture ? [] : emulator && [emulator];
+  test.skipIf(!runner)(
+    `a program for ${architecture} runs (on another processor with ${emulators[architecture]})`,
+    () => {
+      const path = join(testFolder("/var/tmp"), "program");
+      writeFileSync(path, assemble(architecture, calls, Buffer.from("....hello")), { mode: 0o755 });
+      const { stdout, exitCode } = Bun.spawnSync([...(runner || []), path], { stdin: Uint8Array.of(42, 0, 0, 0) });
+      expect({ text: stdout.toString(), exitCode }).toEqual({ text: "hello", exitCode: 42 });
+    },
+  );
+}
