@@ -42,6 +42,7 @@ const layers: Record<string, readonly string[]> = {
 
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": ["node/network", "lib/linux", "lib/netlink", "lib/base"],
+  "node/images": ["node/runtime", "api/client", "api", "lib/base"],
   "node/kubelet": ["node/runtime", "node/network", "api/client", "api", "lib/linux", "lib/grpc", "lib/pki", "lib/base"],
   "node/proxy": ["api/client", "api", "lib/netlink", "lib/base"],
   "node/policy": ["api/client", "api", "lib/netlink", "lib/base"],
@@ -94,6 +95,7 @@ const edges: readonly string[] = [
   "lib/base/{crc32,edge,reopen-listener}.ts",
   "lib/netlink/**",
   "lib/pki/**",
+  "node/images/edge.ts",
   "store/history/archive/**",
 ];
 

@@ -132,7 +132,7 @@ export async function startServer(start: StartContext): Promise<void> {
     },
     tls: kubeletTls(pki),
   });
-  certificates.follow(["kubeletServer", "kubeletCa", "ca"], () => {
+  certificates.follow(["kubeletServer", "kubeletClient", "kubeletCa", "ca"], () => {
     nodeParts.useCertificates(kubeletTls(pki)).catch((error: unknown) => {
       world.log.warn("the kubelet did not take its new certificates", { error });
     });

@@ -96,6 +96,7 @@ export async function startWorker(start: StartContext): Promise<void> {
     ...{ role: "worker", addresses, api, client: connectToApi(api.proxy, "agent") },
     tls: {
       ...readWorkerPair(paths.pki, "kubelet-server"),
+      client: kubelet,
       ...{ apiServerCa: readFileSync(join(paths.pki, "kubelet-client-ca.crt"), "utf8"), clientCa: ca },
     },
   });

@@ -1,8 +1,10 @@
 /** A cluster of three machines on one network segment: pods and Services across machines, and the loss of a machine. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { testFolder } from "../support/test-folder.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
-import { busyboxImage, importBusybox, selfImage } from "./images.ts";
+import { buildSelf, busyboxImage, busyboxTar, importBusybox, selfImage } from "./images.ts";
 import { Segment, type SegmentMachine } from "../../src/lab/chaos/segment.ts";
 
 const agentFlags = ["--log-level", "warn"];
@@ -23,11 +25,8 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     await first.start();
     const { stdout: token } = await first.cli(["token", "create", "--uses", "2"]);
     await Promise.all(nodes.slice(1).map((node) => node.join(machines[0]!.address, token.trim())));
-    for (const node of nodes) {
-      const built = await node.cli(["image", "build-self", "--data-dir", node.dataDirectory]);
-      if (built.code !== 0) throw new Error(built.stderr);
-      await importBusybox(node);
-    }
+    // The other nodes copy the images.
+    await Promise.all([buildSelf(first), importBusybox(first)]);
     await first.must(["apply", "-f", "-"], { stdin: manifests });
     for (const name of ["web", "probe"]) {
       await first.must(["rollout", "status", `deployment/${name}`, "--timeout=60s"]);
@@ -243,6 +242,56 @@ describe.skipIf(obstacle !== undefined)("a server with two workers", () => {
     segment.machines[0]!.setConnected(true);
     await eventually("all nodes are ready", async () => (await readyNodes()) === 3);
     expect(await pods()).toEqual(before);
+  }, 180_000);
+});
+
+describe.skipIf(obstacle !== undefined)("a server with a worker", () => {
+  test("an image that is imported on one of them runs on the other, and only nodes get its files", async () => {
+    using segment = new Segment(2);
+    await using stack = new AsyncDisposableStack();
+    const [server, worker] = segment.machines.map(({ name, inside }) =>
+      stack.use(new Cluster(["--node-name", name, ...agentFlags], { bind: "0.0.0.0", wrap: inside })),
+    ) as [Cluster, Cluster];
+    await server.start();
+    const { stdout: token } = await server.cli(["token", "create", "--role", "worker"]);
+    await worker.join(segment.machines[0]!.address, token.trim());
+    const tar = join(testFolder(), "root.tar");
+    await Bun.write(tar, await busyboxTar());
+    const importOn = (node: Cluster, name: string, word: string) =>
+      node.cli(["image", "import", tar, name, "-c", `CMD ["echo", "${word}"]`, "--data-dir", node.dataDirectory]);
+    let count = 0;
+    const start = async (image: string, nodeName: string) => {
+      const overrides = JSON.stringify({ spec: { nodeName } });
+      await server.must(["run", `p${++count}`, `--image=${image}`, "--restart=Never", `--overrides=${overrides}`]);
+      return `pod/p${count}`;
+    };
+    const outputOf = async (pod: string) => {
+      await server.must(["wait", pod, "--for=jsonpath={.status.phase}=Succeeded", "--timeout=50s"]);
+      return (await server.must(["logs", pod])).trim();
+    };
+
+    const early = await start("kubun.local/tool", "m1");
+    await eventually("it waits", async () => (await server.must(["get", early])).includes("ImagePullBackOff"));
+    expect(await importOn(worker, "kubun.local/tool", "up")).toMatchObject({ code: 0, stderr: "" });
+    expect(await outputOf(early)).toBe("up");
+    for (const word of ["first", "second"]) {
+      await importOn(server, "web:1", word);
+      expect(await outputOf(await start("web:1", "m2"))).toBe(word);
+    }
+    expect((await importOn(worker, "nginx", "evil")).stderr).toContain("nginx:latest is only on this node");
+
+    const digest = await server.must(["get", "clusterimages", "-o", "jsonpath={.items[0].spec.digest}"]);
+    const url = `https://${segment.machines[0]!.address}:10250/images/blobs/${digest}`;
+    const statusAs = async (name: string) => {
+      const pair = [
+        "--cert",
+        `${worker.dataDirectory}/pki/${name}.crt`,
+        "--key",
+        `${worker.dataDirectory}/pki/${name}.key`,
+      ];
+      return (await run(segment.machines[1]!.inside(["curl", "-sko/dev/null", "-w%{http_code}", ...pair, url]))).stdout;
+    };
+    expect([await statusAs("kubelet"), await statusAs("dns")]).toEqual(["200", "403"]);
   }, 180_000);
 });
 

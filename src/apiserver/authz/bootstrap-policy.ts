@@ -80,6 +80,8 @@ export const nodeRules: readonly PolicyRule[] = [
   rule(read, "storage.k8s.io", "csidrivers"),
   rule("create delete get patch update", "storage.k8s.io", "csinodes"),
   rule(read, "node.k8s.io", "runtimeclasses"),
+  rule("create delete get list update watch", "kubun.dev", "clusterimages"),
+  rule("get", core, "nodes/images"),
   rule("get", "resource.k8s.io", "resourceclaims"),
   rule(read, "certificates.k8s.io", "clustertrustbundles"),
   rule("create get list watch", "certificates.k8s.io", "podcertificaterequests"),

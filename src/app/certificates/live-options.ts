@@ -1,15 +1,16 @@
 /** The parts of `ClusterPki` as its users want them. Getters return the present certificates at each use. */
 import type { FrontProxy, KubeletConnectorOptions, ServiceAccountKeys } from "../../apiserver/index.ts";
 import { type ClusterPki, frontProxyName, publicKeyOf } from "../../lib/pki/index.ts";
-import type { KubeletTls } from "../../node/kubelet/edge/index.ts";
+import type { NodeTls } from "../parts/images.ts";
 import type { LiveCertificates } from "./live-certificates.ts";
 
 export const apiServerTls = ({ apiServer, ca }: ClusterPki) => ({
   ...{ key: apiServer.key, cert: apiServer.certificate, clientCa: ca.trusted },
 });
 
-export const kubeletTls = ({ kubeletServer, kubeletCa, ca }: ClusterPki): KubeletTls => ({
+export const kubeletTls = ({ kubeletServer, kubeletClient, kubeletCa, ca }: ClusterPki): NodeTls => ({
   ...kubeletServer,
+  client: kubeletClient,
   ...{ apiServerCa: kubeletCa.trusted, clientCa: ca.trusted },
 });
 

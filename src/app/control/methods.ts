@@ -3,8 +3,8 @@
  * in the Kubernetes API, such as loading an image from a file. The types of the client follow from this list.
  */
 import type { Encryption, EncryptionStatus } from "../../apiserver/encryption/index.ts";
-import type { ImportOptions } from "../../node/runtime/edge/index.ts";
-import type { RemoteImages } from "../processes/kubelet-part.ts";
+import type { ImportOptions } from "../../node/runtime/images/index.ts";
+import type { ImageCommands } from "../parts/images.ts";
 import { readKeys } from "../parts/encryption.ts";
 import type { Member } from "../../store/member/index.ts";
 import type { Storage } from "../../store/mvcc/index.ts";
@@ -16,7 +16,7 @@ import { kubunVersion } from "../version.ts";
 
 export interface ControlledNode {
   /** Absent when the runtime is not the embedded one. */
-  readonly images: RemoteImages | undefined;
+  readonly images: ImageCommands | undefined;
   /** Processes of the parts of this node. */
   readonly processes: () => readonly PartStatus[];
   /** Of a server. */
@@ -65,18 +65,14 @@ export const controlMethods = {
   },
 
   listImages: async (node: ControlledNode) => imagesOf(node).list(),
-  /** Resolves with the names of the images, like the three methods that follow. */
   loadImages: async (node: ControlledNode, { path }: { readonly path: string }) => imagesOf(node).load(path),
   importImage: async (node: ControlledNode, { path, ...options }: { readonly path: string } & ImportOptions) =>
     imagesOf(node).import(path, options),
   pullImage: async (node: ControlledNode, { reference }: { readonly reference: string }) =>
-    imagesOf(node).pull(reference, {}),
+    imagesOf(node).pull(reference),
   buildSelfImage: async (node: ControlledNode) => imagesOf(node).buildSelf(),
-  async removeImage(node: ControlledNode, { reference }: { readonly reference: string }) {
-    const images = imagesOf(node);
-    if (!(await images.status(reference))) throw new Error(`no image ${JSON.stringify(reference)}`);
-    await images.remove(reference);
-  },
+  removeImage: async (node: ControlledNode, { reference }: { readonly reference: string }) =>
+    imagesOf(node).remove(reference),
 };
 
 export type ControlMethods = typeof controlMethods;
@@ -86,7 +82,7 @@ function encryptionOf({ encryption }: ControlledNode): Encryption {
   throw new Error("a worker has no keys of the store; ask on a server");
 }
 
-function imagesOf({ images }: ControlledNode): RemoteImages {
+function imagesOf({ images }: ControlledNode): ImageCommands {
   if (images) return images;
   throw new Error("only the embedded runtime keeps images here; use the tools of the node's own runtime");
 }

@@ -6,14 +6,14 @@ import { isReason } from "../../api/index.ts";
 import { type Client, resourceReferences } from "../../api/client/index.ts";
 import type { Node, Taint } from "../../api/types/core.v1.ts";
 import { followClockSteps, sleep, type World } from "../../lib/base/index.ts";
-import type { KubeletTls } from "../../node/kubelet/edge/index.ts";
 import type { NodeConfig } from "../config/config.ts";
 import type { PartStatus } from "../control/methods.ts";
 import type { StartContext } from "../node.ts";
 import type { ApiAccess } from "../processes/api-access.ts";
-import type { KubeletMethods, KubeletSetup, RemoteImages } from "../processes/kubelet-part.ts";
+import type { KubeletMethods, KubeletSetup } from "../processes/kubelet-part.ts";
 import { PartProcess } from "../processes/part-process.ts";
 import type { ServicesMethods } from "../processes/services-part.ts";
+import type { ImageCommands, NodeTls } from "./images.ts";
 import { Ingresses } from "./ingresses.ts";
 import { agentCommand } from "./runtime.ts";
 
@@ -85,7 +85,7 @@ export class NodeParts {
   }
 
   /** For port 10250. */
-  async useCertificates(tls: KubeletTls): Promise<void> {
+  async useCertificates(tls: NodeTls): Promise<void> {
     await this.#kubelet?.change("useCertificates", tls);
   }
 
@@ -96,15 +96,15 @@ export class NodeParts {
   }
 
   /** Undefined when there is no embedded runtime. */
-  get images(): RemoteImages | undefined {
+  get images(): ImageCommands | undefined {
     const kubelet = this.#kubelet;
     if (kubelet === undefined || this.#start.config.runtime !== "embedded") return undefined;
     const call =
-      (method: keyof RemoteImages) =>
+      (method: keyof ImageCommands) =>
       (...parameters: readonly unknown[]): Promise<never> =>
         kubelet.call("callImages", { method, parameters }) as Promise<never>;
-    const methods = ["list", "load", "import", "pull", "buildSelf", "status", "remove"] as const;
-    return Object.fromEntries(methods.map((method) => [method, call(method)])) as unknown as RemoteImages;
+    const methods = ["list", "load", "import", "pull", "buildSelf", "remove"] as const;
+    return Object.fromEntries(methods.map((method) => [method, call(method)])) as unknown as ImageCommands;
   }
 
   /** Simulated pods ask no name server. */

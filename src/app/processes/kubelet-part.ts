@@ -3,14 +3,14 @@ import { createEventRecorder, createInformerSet, type Informer, resourceReferenc
 import type { Node } from "../../api/types/core.v1.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import type { KeepRunning, World } from "../../lib/base/index.ts";
-import { createLinuxHost, type KubeletServer, type KubeletTls, serveKubelet } from "../../node/kubelet/edge/index.ts";
+import { createLinuxHost, type KubeletServer, serveKubelet } from "../../node/kubelet/edge/index.ts";
 import { createKubelet, type KubeletOptions } from "../../node/kubelet/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { NetworkPolicies } from "../../node/policy/index.ts";
-import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
 import type { Addresses } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/config.ts";
 import type { DataPaths } from "../config/paths.ts";
+import { type ImageCall, type NodeImages, type NodeTls, startImages } from "../parts/images.ts";
 import { PeerRoutes } from "../parts/peer-routes.ts";
 import { createNodeRuntime, type NodeRuntime } from "../parts/runtime.ts";
 import { RunningParts } from "../running-parts.ts";
@@ -38,14 +38,7 @@ export interface KubeletSetup {
   /** `nodes`: may read all Nodes. A kubelet may only read its own. */
   readonly api: { readonly kubelet: ApiAccess; readonly nodes: ApiAccess };
   /** Of port 10250. */
-  readonly tls: KubeletTls;
-}
-
-type ImageMethod = "list" | "load" | "import" | "pull" | "buildSelf" | "status" | "remove";
-
-export interface ImageCall {
-  readonly method: ImageMethod;
-  readonly parameters: readonly unknown[];
+  readonly tls: NodeTls;
 }
 
 export type KubeletMethods = {
@@ -54,7 +47,7 @@ export type KubeletMethods = {
   /** Resolves with the name of the runtime. */
   readonly start: (setup: KubeletSetup) => Promise<string>;
   /** For port 10250. */
-  readonly useCertificates: (tls: KubeletTls) => Promise<void>;
+  readonly useCertificates: (tls: NodeTls) => Promise<void>;
   readonly callImages: (call: ImageCall) => Promise<unknown>;
 };
 
@@ -75,6 +68,7 @@ export function kubeletPart(): PartProgram<KubeletMethods> {
   const parts = new RunningParts(createSystemWorld({ level: "info" }));
   let prepared: Prepared | undefined;
   let server: KubeletServer | undefined;
+  let images: NodeImages | undefined;
   const isPrepared = (): Prepared => {
     if (prepared === undefined) throw new Error("the runtime is not prepared");
     return prepared;
@@ -90,31 +84,36 @@ export function kubeletPart(): PartProgram<KubeletMethods> {
         return { gateway: runtime.network?.gateway };
       },
       async start(setup) {
-        const admitToNetwork = await startNetwork(isPrepared(), setup, parts);
-        server = await startKubelet(isPrepared(), { ...setup, admitToNetwork }, parts);
+        const network = await startNetwork(isPrepared(), setup, parts);
+        images = network && startImages({ ...isPrepared(), ...setup, nodes: network.nodes });
+        parts.add("images", async () => images?.shared.stop());
+        const extras = { admitToNetwork: network?.admitToNetwork, sharedImages: images?.shared };
+        server = await startKubelet(isPrepared(), { ...setup, ...extras }, parts);
         return isPrepared().runtime.runtime.name;
       },
       async useCertificates(tls) {
         server?.reload(tls);
+        images?.useCertificates(tls);
       },
       async callImages({ method, parameters }) {
-        const { images } = isPrepared().runtime;
-        if (images === undefined) throw new Error(otherRuntime);
-        return (images[method] as (...of: readonly unknown[]) => Promise<unknown>).apply(images, [...parameters]);
+        if (images === undefined) throw new Error("the kubelet has not started yet; try again");
+        return (images.commands[method] as (...of: readonly unknown[]) => Promise<unknown>)(...parameters);
       },
     },
     stop: () => parts.stop(),
   };
 }
 
-const otherRuntime = "only the embedded runtime keeps images here; use the tools of the node's own runtime";
-
-/** The images of the embedded runtime, for the process of the agent. */
-export type RemoteImages = Pick<EmbeddedImages, ImageMethod>;
-
 async function startKubelet(
   { config, paths, world, runtime }: Prepared,
-  { role, addresses, api, tls, admitToNetwork }: KubeletSetup & Pick<KubeletOptions, "admitToNetwork">,
+  {
+    role,
+    addresses,
+    api,
+    tls,
+    admitToNetwork,
+    sharedImages,
+  }: KubeletSetup & Pick<KubeletOptions, "admitToNetwork" | "sharedImages">,
   parts: RunningParts,
 ): Promise<KubeletServer> {
   const isServer = role === "server";
@@ -142,6 +141,7 @@ async function startKubelet(
     port: config.kubeletPort,
     leaseDurationSeconds,
     moreMetrics: () => readIngressMetrics(paths.ingressSocket),
+    sharedImages,
     ...(admitToNetwork ? { admitToNetwork } : {}),
   });
   const server = await serveKubelet({
@@ -162,7 +162,7 @@ async function startNetwork(
   prepared: Prepared,
   { api }: KubeletSetup,
   parts: RunningParts,
-): Promise<KubeletOptions["admitToNetwork"]> {
+): Promise<(Pick<KubeletOptions, "admitToNetwork"> & { readonly nodes: Informer<Node> }) | undefined> {
   const { config, world, runtime } = prepared;
   const { network } = runtime;
   if (!network) return undefined;
@@ -171,7 +171,7 @@ async function startNetwork(
   const nodes = informers.informer(resourceReferences.nodes);
   const routes = new PeerRoutes({ world, nodes, nodeName: config.nodeName, network });
   parts.add("routes", async () => routes.stop());
-  return startPolicies(prepared, { api: api.nodes, nodes }, parts);
+  return { nodes, admitToNetwork: await startPolicies(prepared, { api: api.nodes, nodes }, parts) };
 }
 
 /** In the process that starts the pods: while the rules have no owner, no pod starts either. */

@@ -47,17 +47,21 @@ export async function loadImage(io: Io, archive: string, options: ImageOptions):
   const loaded = await withProgress(io, `loading ${archive}`, () =>
     withFile(archive, (path) => askControl(agentOf(options), "loadImages", { path })),
   );
-  io.out(loaded.map((name) => `loaded ${name}\n`).join(""));
+  io.out(
+    resultOf(io, loaded)
+      .map((name) => `loaded ${name}\n`)
+      .join(""),
+  );
 }
 
 export async function importImage(io: Io, [tar = "", given]: readonly string[], options: ImageOptions): Promise<void> {
   const { name: reference = given, change = [], message } = options;
   if (!reference) throw new UsageError("name the image: --name example.com/base:1");
   const settings = { reference, config: applyChanges(change), ...(message === undefined ? {} : { message }) };
-  const id = await withProgress(io, `importing ${tar}`, () =>
+  const loaded = await withProgress(io, `importing ${tar}`, () =>
     withFile(tar, (path) => askControl(agentOf(options), "importImage", { path, ...settings })),
   );
-  io.out(`imported ${reference} (${shortId(id)})\n`);
+  io.out(`imported ${reference} (${shortId(resultOf(io, loaded))})\n`);
 }
 
 export async function pullImage(io: Io, reference: string, options: ImageOptions): Promise<void> {
@@ -73,8 +77,15 @@ export async function removeImage(io: Io, reference: string, options: ImageOptio
 }
 
 export async function buildSelf(io: Io, options: ImageOptions): Promise<void> {
-  const id = await withProgress(io, `building ${selfReference}`, () => askControl(agentOf(options), "buildSelfImage"));
-  io.out(`built ${selfReference} (${shortId(id)})\n`);
+  const loaded = await withProgress(io, `building ${selfReference}`, () =>
+    askControl(agentOf(options), "buildSelfImage"),
+  );
+  io.out(`built ${selfReference} (${shortId(resultOf(io, loaded))})\n`);
+}
+
+function resultOf<T>(io: Io, { result, warnings }: { readonly result: T; readonly warnings: readonly string[] }): T {
+  for (const warning of warnings) io.error(`Warning: ${warning}\n`);
+  return result;
 }
 
 function agentOf(options: ImageOptions): { readonly dataDirectory: string } {

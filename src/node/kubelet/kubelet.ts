@@ -9,7 +9,7 @@ import { type Client, createEventRecorder, createInformer, resourceReferences } 
 import type { DnsConfig, Runtime } from "../runtime/index.ts";
 import { createContainerStarter } from "./containers/container-start.ts";
 import { createPodLogs } from "./containers/pod-logs.ts";
-import { createImageManager } from "./containers/images.ts";
+import { createImageManager, type SharedImages } from "./containers/images.ts";
 import { createPluginCall, type PluginCall } from "./devices/driver-api.ts";
 import { Drivers } from "./devices/drivers.ts";
 import { PreparedClaims } from "./devices/prepared-claims.ts";
@@ -76,6 +76,8 @@ export interface KubeletOptions {
   readonly admitToNetwork?: AdmitToNetwork;
   /** Of other parts of the node, for `/metrics`. In Prometheus' text format. */
   readonly moreMetrics?: () => Promise<string>;
+  /** Images that were loaded on nodes of the cluster. Default: none. */
+  readonly sharedImages?: SharedImages | undefined;
   /** Drivers of devices register here. Default: `<directory>/plugins_registry`. */
   readonly pluginDirectory?: string;
   /** Calls drivers. Default: gRPC over their sockets. */
@@ -142,6 +144,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
         workers.get(runtimeCache.uidOfSandbox(sandboxId))?.wake();
       };
       unsubscribe.push(runtime.onChange(onRuntimeChange));
+      if (options.sharedImages) unsubscribe.push(options.sharedImages.onLoaded(() => void parts.retryPulls()));
       await parts.eviction.start();
       await devices.load();
       await drivers.start();
@@ -182,6 +185,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       pods: () => pods.list(),
       runtimePod: (uid) => runtimeCache.pod(uid),
       removeLocalVolume: (handle) => parts.claims.remove(handle),
+      imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports: createReports({
         ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
         ...{
@@ -236,7 +240,10 @@ function createParts(options: KubeletOptions) {
     ...{ world, client, host, drivers, call },
     directory: `${directory}/resource-claims`,
   });
-  const images = createImageManager({ world, runtime, events, onPulled: () => void nodeAgent.refresh() });
+  const images = createImageManager({
+    ...{ world, runtime, events, shared: options.sharedImages },
+    onPulled: () => void nodeAgent.refresh(),
+  });
   const probeCounts = new ProbeCounts();
   const probes = createProbeManager({
     ...{ world, runtime, host },
@@ -315,6 +322,9 @@ function createParts(options: KubeletOptions) {
   return {
     ...{ readHostInfo, recorder, runtimeCache, pods, services, references, claims, drivers, devices, probes, statuses },
     ...{ nodeAgent, workers, probeCounts, storage, eviction, certificates, images: imageCollector },
+    async retryPulls() {
+      for (const uid of await images.forgetShared()) workers.get(uid)?.imageArrived();
+    },
     machine: () => hostInfo?.machine,
     podPidsLimit: () => hostInfo?.podPidsLimit,
     claimsOf: (pod: Pod) => volumes.claimsOf(pod),

@@ -4,10 +4,12 @@
  */
 import {
   type ApiError,
+  type ClusterImage,
   forbidden,
   type KubeObject,
   readRequestedCertificate,
   semanticallyEqual,
+  workerImagePrefix,
 } from "../../../api/index.ts";
 import type { CertificateSigningRequest, PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
 import type { Node, Pod } from "../../../api/types/core.v1.ts";
@@ -200,6 +202,18 @@ const checkSlice: Check = ({ operation, object, old }, node) => {
     : `can only ${verb} ResourceSlice with the same NodeName as the requesting node`;
 };
 
+/** All nodes run what a ClusterImage names. So a worker must not take a name of a registry or of another node. */
+const checkClusterImage: Check = ({ object, old, user }, node) => {
+  if (user.groups.includes(serversGroup)) return undefined;
+  const [next, before] = [object, old].map((each) => (each as ClusterImage | undefined)?.spec);
+  if (before !== undefined && before.nodeName !== node) return `the name belongs to node ${quoted(before.nodeName)}`;
+  if (next === undefined) return undefined;
+  if (next.nodeName !== node || next.nodeRole !== "worker")
+    return `node ${quoted(node)} can only name itself, a worker`;
+  if (!next.reference.startsWith(workerImagePrefix)) return `a worker can only share images below ${workerImagePrefix}`;
+  return object!.metadata.finalizers?.length ? "a worker cannot set finalizers" : undefined;
+};
+
 const kubeletSigners = ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
 
 const checkCertificateRequest: Check = ({ operation, subresource, object, user }) => {
@@ -235,6 +249,7 @@ const checkPodCertificateRequest: Check = ({ operation, object, namespace }, nod
 
 const checks: Readonly<Record<string, Check>> = {
   "certificatesigningrequests.certificates.k8s.io": checkCertificateRequest,
+  "clusterimages.kubun.dev": checkClusterImage,
   "csinodes.storage.k8s.io": ownNamed("CSINode"),
   "leases.coordination.k8s.io": ownNamed("node lease", (namespace) => namespace === "kube-node-lease"),
   nodes: checkNode,

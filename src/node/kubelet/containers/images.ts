@@ -1,7 +1,7 @@
 /** Makes the image of a container present, as its pull policy says, with back-off and events. */
 import type { Container, Pod } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
-import { type ImageStatus, type Runtime, RuntimeError } from "../../runtime/index.ts";
+import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "../../runtime/index.ts";
 import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
 import { formatGoDuration } from "../duration.ts";
 import type { References } from "./environment.ts";
@@ -15,6 +15,8 @@ export interface ImageManager {
   ensure(request: ImageRequest): Promise<ImageStatus | StartFailure>;
   /** Drops the back-off of a pod that is gone. */
   forget(podUid: string): void;
+  /** Drops the back-offs for images that the cluster shares. Resolves with the uids of their pods. */
+  forgetShared(): Promise<readonly string[]>;
 }
 
 export interface ImageRequest {
@@ -22,6 +24,16 @@ export interface ImageRequest {
   readonly container: Container;
   readonly references: References;
   readonly signal: AbortSignal;
+}
+
+/** Images that were loaded on nodes. They count as present in the cluster, and no registry is asked for their names. */
+export interface SharedImages extends Pick<ImageService, "pull"> {
+  /** `missing`: this node lacks the image, or has another version. `other`: the name means no shared image. */
+  stateOf(image: string): Promise<"present" | "missing" | "other">;
+  /** Called when an image was loaded on any node. Returns unsubscribe. */
+  onLoaded(listener: () => void): () => void;
+  /** A file of a shared image, for other nodes. */
+  blob(digest: string): Blob | undefined;
 }
 
 /** The next try after `ErrImageNeverPull` and `InvalidImageName`: the image may have been loaded by hand. */
@@ -33,10 +45,14 @@ export function createImageManager(options: {
   readonly world: World;
   readonly runtime: Runtime;
   readonly events: KubeletEvents;
+  readonly shared: SharedImages | undefined;
   readonly onPulled: () => void;
 }): ImageManager {
-  const { world, runtime, events } = options;
-  const backoffs = new Map<string, { backoff: Backoff; failedAtMs: number; error: string }>();
+  const { world, runtime, events, shared } = options;
+  const backoffs = new Map<
+    string,
+    { backoff: Backoff; failedAtMs: number; error: string; podUid: string; image: string }
+  >();
   const pulls = new Map<string, Promise<string>>();
   const backoffKey = (pod: Pod, image: string) => `${pod.metadata.uid}/${image}`;
 
@@ -47,7 +63,7 @@ export function createImageManager(options: {
     const key = JSON.stringify([image, auth]);
     let running = pulls.get(key);
     if (!running) {
-      running = runtime.images.pull(image, auth ? { auth } : {}).finally(() => pulls.delete(key));
+      running = (shared ?? runtime.images).pull(image, auth ? { auth } : {}).finally(() => pulls.delete(key));
       pulls.set(key, running);
     }
     // A terminating pod waits no longer. The pull goes on for the other containers.
@@ -68,14 +84,15 @@ export function createImageManager(options: {
       warn("InspectFailed", message);
       return failure("InvalidImageName", message, world.clock.now() + recheckMs);
     }
-    const present = await runtime.images.status(image);
+    const state = (await shared?.stateOf(image)) ?? "other";
+    const present = state === "missing" ? undefined : await runtime.images.status(image);
     const policy = container.imagePullPolicy ?? defaultPolicy(image);
-    if (present && policy !== "Always") {
+    if (present && (policy !== "Always" || state === "present")) {
       const message = `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`;
       events.container(pod, container, "Normal", "Pulled", message);
       return present;
     }
-    if (policy === "Never") {
+    if (policy === "Never" && state === "other") {
       const message = `Container image ${JSON.stringify(image)} is not present with pull policy of Never`;
       warn("ErrImageNeverPull", message);
       return failure("ErrImageNeverPull", message, world.clock.now() + recheckMs);
@@ -117,7 +134,7 @@ export function createImageManager(options: {
         return { step: "pull", reason: "InvalidImageName", message: text, retryAtMs: nowMs + recheckMs };
       }
       const backoff = nextBackoff(backoffs.get(key)?.backoff, nowMs);
-      backoffs.set(key, { backoff, failedAtMs: nowMs, error: text });
+      backoffs.set(key, { backoff, failedAtMs: nowMs, error: text, podUid: pod.metadata.uid!, image });
       events.container(pod, container, "Warning", "Failed", `Failed to pull image ${JSON.stringify(image)}: ${text}`);
       events.container(pod, container, "Warning", "Failed", "Error: ErrImagePull");
       // The next try within the back-off reports ImagePullBackOff.
@@ -127,6 +144,13 @@ export function createImageManager(options: {
 
   return {
     ensure,
+    async forgetShared() {
+      const podUids: string[] = [];
+      for (const [key, { podUid, image }] of [...backoffs]) {
+        if ((await shared?.stateOf(image)) !== "other" && backoffs.delete(key)) podUids.push(podUid);
+      }
+      return podUids;
+    },
     forget(podUid) {
       for (const key of backoffs.keys()) if (key.startsWith(`${podUid}/`)) backoffs.delete(key);
     },

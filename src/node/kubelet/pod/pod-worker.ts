@@ -184,6 +184,12 @@ export class PodWorker {
     this.wake();
   }
 
+  /** A container that waits for an image tries again at once. */
+  imageArrived(): void {
+    this.#starts.forgetFailures("pull");
+    this.wake();
+  }
+
   /** Makes no more passes; containers keep running. */
   stop(): void {
     this.#isStopped = true;

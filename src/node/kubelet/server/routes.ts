@@ -40,6 +40,8 @@ export interface KubeletApiOptions {
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   /** Deletes the directory of a local volume. */
   readonly removeLocalVolume: (handle: string) => Promise<void>;
+  /** A file of an image that other nodes may copy. */
+  readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
   /** For `/configz`. */
   readonly configuration: () => object;
@@ -105,6 +107,10 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   app.get("/pods", needs(["pods", "proxy"]), () =>
     Response.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: [...options.pods()] }),
   );
+  app.get("/images/blobs/:digest", needs(["images"]), (c) => {
+    const blob = options.imageBlob(c.req.param("digest"));
+    return blob ? new Response(blob.stream(), { headers: { "Content-Length": String(blob.size) } }) : notFound();
+  });
   app.delete("/localVolumes/:handle", needs(["proxy"]), async (c) => {
     await options.removeLocalVolume(c.req.param("handle"));
     return new Response("ok");

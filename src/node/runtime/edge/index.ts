@@ -6,5 +6,5 @@ export {
   type EmbeddedRuntime,
   type EmbeddedRuntimeOptions,
 } from "../embedded/edge/agent/embedded-runtime.ts";
-export type { EmbeddedImages, ImportOptions } from "../images/edge/service.ts";
+export type { EmbeddedImages } from "../images/edge/service.ts";
 export { byteStreamOf } from "../streams/edge/byte-stream.ts";

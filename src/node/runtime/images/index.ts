@@ -1,3 +1,6 @@
 /** Names and sources of images, without the code of any runtime. */
 export { applyChanges, type RunConfig } from "./changes.ts";
 export { type Credentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
+export { download } from "./download.ts";
+export type { BlobSource, ImportOptions, LoadOptions, OwnImage, OwnImages, TaggedImage } from "./own-images.ts";
+export { fullName } from "./reference.ts";

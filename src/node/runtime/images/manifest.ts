@@ -79,6 +79,18 @@ export function choosePlatform(
   return fitting ?? (manifests.length === 1 && only?.platform === undefined ? only : undefined);
 }
 
+/** A manifest for blobs of the node. Their compression is not known, and the unpacker does not need it. */
+export function formatManifest(image: {
+  readonly config: Pick<Descriptor, "digest" | "size">;
+  readonly layers: readonly Pick<Descriptor, "digest" | "size">[];
+}): string {
+  return JSON.stringify({ schemaVersion: 2, config: image.config, layers: image.layers });
+}
+
+export function digestMismatch(expected: string, actual: string): RuntimeError {
+  return new RuntimeError("ImagePullFailed", `content digest mismatch: expected ${expected}, got ${actual}`);
+}
+
 export function parseImageConfig(text: string): ImageConfig {
   const document = asObject(parseJson(text), "image configuration");
   const rootfs = asObject(document["rootfs"], "rootfs");
@@ -103,7 +115,9 @@ function parseDescriptor(value: unknown): Descriptor {
   const digest = String(object["digest"]);
   if (!digestPattern.test(digest)) throw malformed(`unsupported digest ${digest.slice(0, 100)}`);
   const annotations = (object["annotations"] ?? {}) as Record<string, string>;
-  return { mediaType: textOf(object["mediaType"]), digest, size: Number(object["size"] ?? 0), annotations };
+  const size = Number(object["size"] ?? 0);
+  if (!Number.isSafeInteger(size)) throw malformed(`the size of ${digest} is no number`);
+  return { mediaType: textOf(object["mediaType"]), digest, size, annotations };
 }
 
 function parseJson(text: string): unknown {

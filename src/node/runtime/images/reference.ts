@@ -19,6 +19,18 @@ const tagPattern = /^\w[\w.-]{0,127}$/;
 export const digestPattern = /^sha256:[0-9a-f]{64}$/;
 const nameLengthMax = 255;
 
+/** The registry in names of images that no registry has. */
+export const localRegistry = "kubun.local";
+
+/** `web` → `docker.io/library/web:latest`. Undefined for a text that is no reference. */
+export function fullName(text: string): string | undefined {
+  try {
+    return formatReference(parseReference(text));
+  } catch {
+    return undefined;
+  }
+}
+
 /** Throws RuntimeError `InvalidImageName`. */
 export function parseReference(text: string): Reference {
   const [beforeDigest = "", digest, ...moreDigests] = text.split("@");

@@ -17,7 +17,7 @@ export type Peer =
   | undefined;
 
 /** A subresource of `nodes`, as in the rules of RBAC. */
-export type Subresource = "configz" | "healthz" | "log" | "metrics" | "pods" | "proxy" | "stats";
+export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats";
 
 const verbs: Readonly<Record<string, string>> = {
   DELETE: "delete",

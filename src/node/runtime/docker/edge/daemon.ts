@@ -47,10 +47,10 @@ export async function ensurePauseImage(api: Docker): Promise<void> {
   if (process.arch !== "x64" && process.arch !== "arm64") {
     throw new RuntimeError("Unsupported", `there is no sandbox program for ${process.arch}`);
   }
-  const rootfs = Buffer.from(pauseRootfs(pauseProgram(process.arch)));
+  const rootfs = pauseRootfs(pauseProgram(process.arch));
   const [repo, tag] = pauseImage.split(":");
   const { Readable } = await import("node:stream");
-  const progress = await api.importImage(Readable.from([rootfs]) as never, { repo, tag } as never);
+  const progress = await api.importImage(Readable.from(rootfs) as never, { repo, tag } as never);
   await new Promise<void>((resolve, reject) =>
     api.modem.followProgress(progress as unknown as NodeJS.ReadableStream, (error) =>
       error ? reject(error) : resolve(),

@@ -1,30 +1,9 @@
 /** Builds an image of the agent's own binary and the shared libraries that it needs. Edge file. */
-import {
-  chmodSync,
-  closeSync,
-  constants,
-  existsSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { copyFile } from "node:fs/promises";
+import { closeSync, existsSync, fstatSync, openSync, readSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { RuntimeError } from "../../types.ts";
 import { readElfDependencies } from "../elf.ts";
-
-export interface SelfLayer {
-  readonly diffId: string;
-  readonly bytes: number;
-  /** Absent when the store has the layer already. */
-  readonly directory: string | undefined;
-}
+import { fileEntry, type NewEntry, writeTar } from "../tar-writer.ts";
 
 /** Where the dynamic linkers of common distributions look. */
 const libraryDirectories = [
@@ -52,52 +31,24 @@ const directories = ["etc", "root", "usr/bin", "var", "run", "home"];
 /** Trusted root certificates, so that the binary can use TLS inside of containers. */
 const certificateFile = "/etc/ssl/certs/ca-certificates.crt";
 
-export async function buildSelfLayer(
-  binary: string,
-  temporary: () => string,
-  findLayer: (diffId: string) => unknown,
-): Promise<SelfLayer> {
+/** The root file system as tar. The same binary and libraries give the same bytes on every machine. */
+export function selfTar(binary: string): AsyncIterable<Uint8Array> {
   const files = new Map([["/usr/bin/agent", realpathSync(binary)], ...collectLibraries(binary)]);
   if (existsSync(certificateFile)) files.set(certificateFile, realpathSync(certificateFile));
-  const hasher = new Bun.CryptoHasher("sha256");
-  let bytes = 0;
-  for (const [target, source] of [...files].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    const { size } = statSync(source);
-    hasher.update(`${target}\0${size}\0`);
-    bytes += size;
-    // In pieces, so that the agent can serve requests in between.
-    for await (const chunk of Bun.file(source).stream()) hasher.update(chunk);
-  }
-  hasher.update(JSON.stringify([textFiles, directories]));
-  // The layer never was a tar archive, so this digest covers its files instead.
-  const diffId = `sha256:${hasher.digest("hex")}`;
-  if (findLayer(diffId)) return { diffId, bytes, directory: undefined };
-
-  const root = temporary();
-  try {
-    chmodSync(root, 0o755);
-    for (const path of directories) mkdirSync(join(root, path), { recursive: true, mode: 0o755 });
-    mkdirSync(join(root, "tmp"));
-    chmodSync(join(root, "tmp"), 0o1777);
-    for (const [path, content] of textFiles) writeFileSync(join(root, path), content, { mode: 0o644 });
-    for (const [target, source] of files) {
-      mkdirSync(dirname(join(root, target)), { recursive: true, mode: 0o755 });
-      await placeFile(source, join(root, target));
-    }
+  return writeTar([
+    ...directories.map((name): NewEntry => ({ type: "directory", name, mode: 0o755 })),
+    { type: "directory", name: "tmp", mode: 0o1777 },
+    ...textFiles.map(([name, content]) => fileEntry(name, 0o644, Buffer.from(content))),
+    ...[...files].sort(([a], [b]) => (a < b ? -1 : 1)).map(([target, source]) => copyOf(source, target.slice(1))),
     // For `kubectl exec … agent`, and for tools that search $PATH.
-    symlinkSync("usr/bin", join(root, "bin"));
-    symlinkSync("/usr/bin/agent", join(root, "agent"));
-    return { diffId, bytes, directory: root };
-  } catch (error) {
-    rmSync(root, { recursive: true, force: true });
-    throw error;
-  }
+    { type: "symlink", name: "bin", mode: 0o777, target: "usr/bin" },
+    { type: "symlink", name: "agent", mode: 0o777, target: "/usr/bin/agent" },
+  ]);
 }
 
-/** A copy, or a reflink where the file system supports it. A hard link would change with the original. */
-async function placeFile(source: string, target: string): Promise<void> {
-  await copyFile(source, target, constants.COPYFILE_FICLONE);
-  chmodSync(target, (statSync(source).mode & 0o111) === 0 ? 0o644 : 0o755);
+function copyOf(source: string, name: string): NewEntry {
+  const { size, mode } = statSync(source);
+  return { type: "file", name, size, mode: mode & 0o111 ? 0o755 : 0o644, read: () => Bun.file(source).stream() };
 }
 
 /** Path in the image → file of the host. Both are equal, because the same linker searches the same directories. */

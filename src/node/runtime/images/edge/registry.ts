@@ -5,7 +5,7 @@ import { RuntimeError } from "../../types.ts";
 import { type Descriptor, manifestMediaTypes } from "../manifest.ts";
 import { isLoopback } from "../reference.ts";
 import type { Endpoint, HostTls } from "../registries.ts";
-import { download, type Pace } from "./download.ts";
+import { download, type Pace } from "../download.ts";
 
 export interface RegistryClientOptions {
   readonly clock: Clock;

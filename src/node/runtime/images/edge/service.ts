@@ -1,24 +1,27 @@
-/** Pulls, loads and builds images into the store. Edge file. */
+/** Pulls, loads, builds and copies images into the store. Edge file. */
+import { join } from "node:path";
 import type { World } from "../../../../lib/base/index.ts";
 import type { ImageProcessConfig } from "../../embedded/process-spec.ts";
 import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../../types.ts";
-import { ImageArchive } from "./archive.ts";
-import { buildSelfLayer } from "./build-self.ts";
-import type { RunConfig } from "../changes.ts";
 import {
   choosePlatform,
   type Descriptor,
+  digestMismatch,
+  formatManifest,
   type ImageManifest,
-  parseImageConfig,
   parseManifest,
   type Platform,
 } from "../manifest.ts";
-import { formatReference, parseReference, type Reference, referenceName } from "../reference.ts";
+import type { BlobSource, ImportOptions, LoadOptions, OwnImages, TaggedImage } from "../own-images.ts";
+import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "../reference.ts";
 import { endpointsOf, noRegistries, type Registries, settingsOf } from "../registries.ts";
-import { defaultPace, type Pace } from "./download.ts";
+import { ImageArchive } from "./archive.ts";
+import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
+import { selfTar } from "./build-self.ts";
+import { defaultPace, type Pace } from "../download.ts";
+import { Layers } from "./layers.ts";
 import { RegistryClient } from "./registry.ts";
 import { type ImageRecord, ImageStore, statusOf } from "./store.ts";
-import { type TarSource, Unpacker } from "./unpacker.ts";
 
 export interface EmbeddedImagesOptions {
   readonly world: World;
@@ -32,24 +35,7 @@ export interface EmbeddedImagesOptions {
   readonly pace?: Pace;
 }
 
-/** Images that do not come from a registry. The CLI's `image` commands use this. */
-export interface EmbeddedImages extends ImageService {
-  /** Archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that it held. */
-  load(path: string): Promise<readonly string[]>;
-  /** A plain root file system as tar; `config` says how to run it. Resolves with the image id. */
-  import(path: string, options: ImportOptions): Promise<string>;
-  /**
-   * Builds `kubun.local/agent:latest` from the running (or given) binary and its libraries. Resolves with the image id.
-   */
-  buildSelf(options?: { readonly binary?: string; readonly reference?: string }): Promise<string>;
-}
-
-export interface ImportOptions {
-  readonly reference: string;
-  readonly config?: RunConfig;
-  /** For the history of the image. */
-  readonly message?: string;
-}
+export type EmbeddedImages = ImageService & OwnImages;
 
 export interface FoundImage {
   readonly id: string;
@@ -58,20 +44,14 @@ export interface FoundImage {
   readonly process: ImageProcessConfig;
 }
 
-/** Registry name of images that were built on the node. */
-const localRegistry = "kubun.local";
 const selfReference = `${localRegistry}/agent:latest`;
+const documentBytesMax = 8 * 1024 * 1024;
 
-interface LayerSource extends TarSource {
-  /** Both are checked when given. */
-  readonly diffId?: string;
-  readonly digest?: string;
-}
-
-interface StoredLayer {
-  readonly diffId: string;
-  readonly number: number;
-  readonly bytes: number;
+interface Naming {
+  readonly repoTags: readonly string[];
+  readonly isCopy: boolean;
+  /** The blobs of the layers have not been unpacked yet. */
+  readonly mustProveLayers: boolean;
 }
 
 interface SharedPull {
@@ -81,20 +61,23 @@ interface SharedPull {
 }
 
 export class EmbeddedImageService implements EmbeddedImages {
-  readonly #store: ImageStore;
-  readonly #unpacker: Unpacker;
+  readonly architecture = hostPlatform().architecture;
   readonly #options: EmbeddedImagesOptions;
+  readonly #store: ImageStore;
+  readonly #blobs: Blobs;
+  readonly #layers: Layers;
   readonly #pulls = new Map<string, SharedPull>();
-  readonly #layers = new Map<string, Promise<StoredLayer>>();
 
   constructor(options: EmbeddedImagesOptions) {
-    this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
-    this.#unpacker = new Unpacker(options.agentCommand);
     this.#options = options;
+    this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
+    this.#blobs = new Blobs(join(options.directory, "blobs"), this.#store);
+    this.#layers = new Layers(this.#store, options.agentCommand);
   }
 
   start(): void {
     this.#store.load();
+    this.#blobs.start();
   }
 
   /** Finds by any name or id that the API may show. */
@@ -128,6 +111,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       const image = this.#store.findByName(name);
       if (image) this.#store.untag(image.id, name);
     }
+    this.#blobs.collect();
     await this.#store.deleted();
   }
 
@@ -170,7 +154,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     if (image) return image.id;
     throw new RuntimeError(
       "ImageNotFound",
-      `image ${name} is not on this node, and ${localRegistry} names only images made here: load, import or build it first`,
+      `image ${name} is on no node, and ${localRegistry} is no registry: load, import or build it first`,
     );
   }
 
@@ -197,164 +181,150 @@ export class EmbeddedImageService implements EmbeddedImages {
   async #pullFrom(client: RegistryClient, reference: Reference, signal: AbortSignal): Promise<string> {
     const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
     const digest = sha256(top);
-    if (reference.digest !== undefined && digest !== reference.digest) throw mismatch(reference.digest, digest);
+    if (reference.digest !== undefined && digest !== reference.digest) throw digestMismatch(reference.digest, digest);
     const fetchVerified = async (wanted: Descriptor, fetch: (digest: string) => Promise<Uint8Array>) => {
       const bytes = await fetch(wanted.digest);
       const actual = sha256(bytes);
-      if (actual !== wanted.digest) throw mismatch(wanted.digest, actual);
+      if (actual !== wanted.digest) throw digestMismatch(wanted.digest, actual);
       return bytes;
     };
     const manifest = await selectManifest(decode(top), async (chosen) =>
       decode(await fetchVerified(chosen, (id) => client.manifest(id))),
     );
     const config = await fetchVerified(manifest.config, (id) => client.document(id));
-    return this.#install({
+    return this.#layers.install({
       manifest,
       config: decode(config),
-      repoTags: reference.digest === undefined ? [formatReference(reference)] : [],
-      repoDigests: [`${referenceName(reference)}@${digest}`],
+      record: {
+        repoTags: reference.digest === undefined ? [formatReference(reference)] : [],
+        repoDigests: [`${referenceName(reference)}@${digest}`],
+      },
       open: (layer) => client.blob(layer),
       origin: reference.registry,
       signal,
     });
   }
 
-  async load(path: string): Promise<readonly string[]> {
+  async load(path: string, options: LoadOptions = {}): Promise<readonly string[]> {
     using archive = await ImageArchive.open(path, this.#store.temporary());
     const names: string[] = [];
     for (const image of await archive.images()) {
+      using lease = this.#blobs.lease();
       const manifest =
         image.manifest.type === "manifest"
           ? image.manifest.manifest
           : await selectManifest(image.manifest.text, async (chosen) => archive.text(chosen.digest));
       const repoTags = image.names.map((name) => formatReference(parseReference(name)));
-      const id = await this.#install({
-        manifest,
-        config: await archive.text(manifest.config.digest),
-        repoTags,
-        repoDigests: [],
-        open: async (layer) => archive.blob(layer.digest),
-        origin: localRegistry,
-        signal: undefined,
-      });
+      const config = await lease.add(archive.blob(manifest.config.digest), manifest.config.digest);
+      // Archives of Docker do not tell the digests of layers. Their content is checked when they are unpacked.
+      const layers: BlobDescriptor[] = [];
+      for (const { digest } of manifest.layers) layers.push(await lease.add(archive.blob(digest)));
+      const id = await this.#installOwn(lease, { config, layers, repoTags, mustProveLayers: true }, options);
       names.push(...(repoTags.length > 0 ? repoTags : [id]));
     }
     return names;
   }
 
-  async import(path: string, options: ImportOptions): Promise<string> {
-    const reference = formatReference(parseReference(options.reference));
-    const layer = await this.#extract({ origin: localRegistry, open: async () => Bun.file(path).stream() }, undefined);
-    return this.#putSynthesized({ ...options, reference }, layer);
+  import(path: string, options: ImportOptions & LoadOptions): Promise<string> {
+    return this.#importTar(Bun.file(path).stream(), options);
   }
 
-  async buildSelf(options: { readonly binary?: string; readonly reference?: string } = {}): Promise<string> {
-    const tag = formatReference(parseReference(options.reference ?? selfReference));
-    const binary = options.binary ?? this.#options.agentCommand[0] ?? process.execPath;
-    const built = await buildSelfLayer(
-      binary,
-      () => this.#store.temporary(),
-      (id) => this.#store.findLayer(id),
-    );
-    const number = built.directory === undefined ? undefined : this.#store.addLayer(built.directory, built);
-    const layer = { ...built, number: number ?? this.#store.findLayer(built.diffId)!.number };
-    return this.#putSynthesized({ reference: tag, config: { Entrypoint: ["agent"], WorkingDir: "/" } }, layer);
+  async buildSelf(options: { readonly binary?: string } & LoadOptions = {}): Promise<string> {
+    const { binary = this.#options.agentCommand[0] ?? process.execPath } = options;
+    const config = { Entrypoint: ["agent"], WorkingDir: "/" };
+    return this.#importTar(selfTar(binary), { ...options, reference: selfReference, config });
   }
 
-  /** Creates a configuration for an image without one. The image's id is the digest of the configuration. */
-  #putSynthesized({ reference, config = {}, message }: ImportOptions, layer: StoredLayer): string {
+  async #importTar(tar: AsyncIterable<Uint8Array>, options: ImportOptions & LoadOptions): Promise<string> {
+    const { config = {}, message } = options;
+    const repoTags = [formatReference(parseReference(options.reference))];
+    using lease = this.#blobs.lease();
+    const blob = await lease.add(tar);
+    using layer = await this.#layers.extract({ origin: localRegistry, open: () => this.#openBlob(blob) });
+    const rootfs = { type: "layers", diff_ids: [layer.diffId] };
     const history = [message === undefined ? {} : { comment: message }];
-    const text = JSON.stringify({
-      ...hostPlatform(),
-      config,
-      rootfs: { type: "layers", diff_ids: [layer.diffId] },
-      history,
-    });
-    const id = sha256(new TextEncoder().encode(text));
-    const { process } = parseImageConfig(text);
-    this.#store.putImage({
-      id,
-      repoTags: [reference],
-      repoDigests: [],
-      layers: [layer.number],
-      sizeBytes: layer.bytes,
-      process,
-    });
-    this.#store.collect();
+    const text = JSON.stringify({ ...hostPlatform(), config, rootfs, history });
+    const image = { config: await lease.add([Buffer.from(text)]), layers: [blob], repoTags, mustProveLayers: false };
+    return await this.#installOwn(lease, image, options);
+  }
+
+  /** The blobs stay until `onLoaded` has ended, even if the names move to another image meanwhile. */
+  async #installOwn(
+    lease: BlobLease,
+    image: { readonly config: BlobDescriptor; readonly layers: BlobDescriptor[] } & Omit<Naming, "isCopy">,
+    { onLoaded }: LoadOptions,
+  ): Promise<string> {
+    const { digest } = await lease.add([Buffer.from(formatManifest(image))]);
+    const id = await this.#installBlobs(digest, { ...image, isCopy: false });
+    const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
+    await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, digest, sizeBytes })));
     return id;
   }
 
-  async #install(image: {
-    readonly manifest: ImageManifest;
-    readonly config: string;
-    readonly repoTags: readonly string[];
-    readonly repoDigests: readonly string[];
-    readonly open: (layer: Descriptor) => Promise<ReadableStream<Uint8Array>>;
-    readonly origin: string;
-    readonly signal: AbortSignal | undefined;
-  }): Promise<string> {
-    const { manifest, origin, signal } = image;
-    const { diffIds, process } = parseImageConfig(image.config);
-    if (diffIds.length !== manifest.layers.length) {
-      throw new RuntimeError("ImagePullFailed", "malformed image: layers and diff ids do not match");
-    }
-    const pins: (() => void)[] = [];
-    try {
-      const settled = await Promise.allSettled(
-        manifest.layers.map(async (layer, index) => {
-          const { digest } = layer;
-          const number = await this.#layer(
-            { diffId: diffIds[index]!, digest, origin, open: () => image.open(layer) },
-            signal,
-          );
-          pins.push(this.#store.pin([number]));
-          return number;
-        }),
+  async copy(...[{ reference, id, digest }, { sources, isOwn }]: Parameters<OwnImages["copy"]>): Promise<void> {
+    using lease = this.#blobs.lease();
+    const fetch = (blob: BlobDescriptor) => fetchBlob(lease, blob, sources);
+    await fetch({ digest, size: documentBytesMax });
+    const { config, layers } = await this.#manifestOf(digest);
+    if (config.digest !== id) throw digestMismatch(id, config.digest);
+    await fetch({ digest: config.digest, size: documentBytesMax });
+    for (const layer of layers) await fetch(layer);
+    await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true });
+  }
+
+  async #installBlobs(digest: string, { repoTags, isCopy, mustProveLayers }: Naming): Promise<string> {
+    const manifest = await this.#manifestOf(digest);
+    const blobs = [digest, manifest.config.digest, ...manifest.layers.map((layer) => layer.digest)];
+    return this.#layers.install({
+      manifest,
+      config: await this.#blobs.get(manifest.config.digest)!.text(),
+      record: { repoTags, repoDigests: [], blobs, copiedTags: isCopy ? repoTags : [] },
+      open: (layer) => this.#openBlob(layer),
+      origin: localRegistry,
+      mustProveLayers,
+    });
+  }
+
+  async #manifestOf(digest: string): Promise<ImageManifest> {
+    const parsed = parseManifest(await this.#blobs.get(digest)!.text());
+    if (parsed.type === "manifest") return parsed.manifest;
+    throw new RuntimeError("ImagePullFailed", "malformed image: an index instead of a manifest");
+  }
+
+  async #openBlob({ digest }: BlobDescriptor): Promise<ReadableStream<Uint8Array>> {
+    return this.#blobs.get(digest)!.stream();
+  }
+
+  blob(digest: string): Blob | undefined {
+    return this.#blobs.get(digest);
+  }
+
+  tags(): ReadonlyMap<string, TaggedImage> {
+    const entries = this.#store
+      .list()
+      .flatMap(({ id, repoTags, copiedTags = [] }) =>
+        repoTags.map((tag) => [tag, { id, isCopy: copiedTags.includes(tag) }] as const),
       );
-      const failed = settled.find((outcome) => outcome.status === "rejected");
-      if (failed) throw failed.reason;
-      const layers = settled.map((outcome) => (outcome as PromiseFulfilledResult<number>).value);
-      const sizes = diffIds.map((diffId) => this.#store.findLayer(diffId)?.bytes ?? 0);
-      const { repoTags, repoDigests } = image;
-      const sizeBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
-      this.#store.putImage({ id: manifest.config.digest, repoTags, repoDigests, layers, sizeBytes, process });
-      return manifest.config.digest;
-    } finally {
-      for (const unpin of pins) unpin();
-    }
+    return new Map(entries);
   }
+}
 
-  /** One extraction per layer, however many images want it at once. */
-  async #layer(source: LayerSource & { readonly diffId: string }, signal: AbortSignal | undefined): Promise<number> {
-    for (;;) {
-      const existing = this.#store.findLayer(source.diffId);
-      if (existing) return existing.number;
-      const running = this.#layers.get(source.diffId);
-      if (!running) break;
-      // If the other pull fails or is aborted, this one extracts the layer itself.
-      await running.catch(() => undefined);
-      signal?.throwIfAborted();
-    }
-    const made = this.#extract(source, signal).finally(() => this.#layers.delete(source.diffId));
-    this.#layers.set(source.diffId, made);
-    return (await made).number;
-  }
-
-  async #extract(source: LayerSource, signal: AbortSignal | undefined): Promise<StoredLayer> {
-    const directory = this.#store.temporary();
+/** A source that fails moves to the end of `sources`, so that the next blob does not wait for it again. */
+async function fetchBlob(lease: BlobLease, blob: BlobDescriptor, sources: BlobSource[]): Promise<void> {
+  if (lease.holds(blob.digest)) return;
+  const failures: string[] = [];
+  while (failures.length < sources.length) {
+    const source = sources[0]!;
     try {
-      const { digest, diffId, bytes } = await this.#unpacker.unpack(source, directory, signal);
-      // `docker save` stores layers uncompressed under the digest of their compressed form.
-      if (source.digest !== undefined && digest !== source.digest && diffId !== source.digest) {
-        throw mismatch(source.digest, digest);
-      }
-      if (source.diffId !== undefined && diffId !== source.diffId) throw mismatch(source.diffId, diffId);
-      return { diffId, bytes, number: this.#store.addLayer(directory, { diffId, bytes }) };
+      return void (await lease.add(await source.open(blob.digest, blob.size), blob.digest));
     } catch (error) {
-      this.#store.discard(directory);
-      throw error;
+      // Errors of this machine, such as a full disk, would be the same with every source.
+      if (!(error instanceof RuntimeError)) throw error;
+      failures.push(`${source.name}: ${error.message}`);
+      sources.push(sources.shift()!);
     }
   }
+  throw new RuntimeError("ImagePullFailed", failures.join("; ") || "no other node is ready");
 }
 
 async function selectManifest(text: string, fetch: (chosen: Descriptor) => Promise<string>): Promise<ImageManifest> {
@@ -375,7 +345,7 @@ async function selectManifest(text: string, fetch: (chosen: Descriptor) => Promi
   return parsed.manifest;
 }
 
-export function hostPlatform(): Platform {
+function hostPlatform(): Platform {
   return { os: "linux", architecture: process.arch === "x64" ? "amd64" : process.arch };
 }
 
@@ -385,10 +355,6 @@ function sha256(bytes: Uint8Array): string {
 
 function decode(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
-}
-
-function mismatch(expected: string, actual: string): RuntimeError {
-  return new RuntimeError("ImagePullFailed", `content digest mismatch: expected ${expected}, got ${actual}`);
 }
 
 function rejectOnAbort(signal: AbortSignal): Promise<never> {

@@ -5,6 +5,7 @@
  * records/<hex of image id>.json   configuration and names of an image; an image exists when its record exists
  * layers/<n>                       an unpacked layer; short names, since overlayfs takes only 4 KiB of options
  * layers/<n>.json                  its digest; written last: without it the directory is a leftover
+ * blobs/<hex of digest>            see blobs.ts
  * tmp/                             unfinished and removed directories; emptied at start
  * ```
  */
@@ -37,6 +38,10 @@ export interface ImageRecord {
   readonly layers: readonly number[];
   readonly sizeBytes: number;
   readonly process: ImageProcessConfig;
+  /** Digests of the image's original files. None for an image from a registry. */
+  readonly blobs?: readonly string[];
+  /** Those of `repoTags` that came from other nodes. */
+  readonly copiedTags?: readonly string[];
 }
 
 export interface LayerRecord {
@@ -163,6 +168,11 @@ export class ImageStore {
       version: 1,
       repoTags: [...new Set([...(existing?.repoTags ?? []), ...image.repoTags])],
       repoDigests: [...new Set([...(existing?.repoDigests ?? []), ...image.repoDigests])],
+      blobs: [...new Set([...(existing?.blobs ?? []), ...(image.blobs ?? [])])],
+      copiedTags: [
+        ...(existing?.copiedTags ?? []).filter((tag) => !image.repoTags.includes(tag)),
+        ...(image.copiedTags ?? []),
+      ],
     });
   }
 
@@ -236,9 +246,9 @@ export class ImageStore {
 }
 
 export function statusOf(image: ImageRecord): ImageStatus {
-  const { id, repoTags, repoDigests, sizeBytes } = image;
-  // An image without a digest of a registry was made, loaded or imported here. It is kept as long as it has a name.
-  const pinned = repoDigests.length === 0 && repoTags.length > 0;
+  const { id, repoTags, repoDigests, sizeBytes, copiedTags = [] } = image;
+  // An image that neither a registry nor another node has given was loaded here. It is kept as long as it has a name.
+  const pinned = repoDigests.length === 0 && repoTags.some((tag) => !copiedTags.includes(tag));
   return { id, repoTags, repoDigests, sizeBytes, pinned, user: image.process.user };
 }
 

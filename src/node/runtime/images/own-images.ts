@@ -1,0 +1,67 @@
+/**
+ * Images that do not come from a registry: loaded, imported or built on a node. They keep their original files (blobs),
+ * so that other nodes can copy them. Images from a registry have no blobs, and so never leave the node.
+ */
+import type { RunConfig } from "./changes.ts";
+
+export interface OwnImages {
+  /** Of this machine, by Go's names: `amd64`, `arm64`. */
+  readonly architecture: string;
+  /** Archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that it held. */
+  load(path: string, options?: LoadOptions): Promise<readonly string[]>;
+  /** A plain root file system as tar. Resolves with the image id. */
+  import(path: string, options: ImportOptions & LoadOptions): Promise<string>;
+  /**
+   * Builds `kubun.local/agent:latest` from the running (or given) binary and its libraries. Resolves with the image id.
+   */
+  buildSelf(options?: { readonly binary?: string } & LoadOptions): Promise<string>;
+  /**
+   * Gets each missing blob from the first source that has the right bytes, and gives the image its name. Changes the
+   * order of `sources`. `isOwn`: the image was loaded on this node, so it is never removed to free space.
+   */
+  copy(
+    image: Omit<OwnImage, "sizeBytes">,
+    options: { readonly sources: BlobSource[]; readonly isOwn: boolean },
+  ): Promise<void>;
+  /** Undefined for a text that is not the digest of a blob of this node. */
+  blob(digest: string): Blob | undefined;
+  /** All `name:tag` of this node, in full form. */
+  tags(): ReadonlyMap<string, TaggedImage>;
+}
+
+export interface OwnImage {
+  /** In full form, such as `docker.io/library/web:1`. */
+  readonly reference: string;
+  /** Digest of the configuration. */
+  readonly id: string;
+  /** Of the manifest, which has the digests of all other blobs. */
+  readonly digest: string;
+  /** Of the layers as they are transferred. */
+  readonly sizeBytes: number;
+}
+
+export interface TaggedImage {
+  readonly id: string;
+  /** The name came from another node. */
+  readonly isCopy: boolean;
+}
+
+export interface LoadOptions {
+  /** Called for each name, when it has moved to the new image. */
+  readonly onLoaded?: (image: OwnImage) => Promise<void>;
+}
+
+export interface ImportOptions {
+  readonly reference: string;
+  /** How to run the image. */
+  readonly config?: RunConfig;
+  /** For the history of the image. */
+  readonly message?: string;
+}
+
+export interface BlobSource {
+  /** For error messages. */
+  readonly name: string;
+  /** The promise and the stream fail with a RuntimeError. The stream has at most `bytesMax`. */
+  open(digest: string, bytesMax: number): Promise<ReadableStream<Uint8Array>>;
+}
