@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createKubeletConnector } from "../../../src/apiserver/edge/kubelet-connector.ts";
 import { createSystemWorld } from "../../../src/lib/base/edge.ts";
 import { serveKubelet, type KubeletServer } from "../../../src/node/kubelet/edge/index.ts";
-import { SpdyConnection } from "../../../src/node/kubelet/server/spdy/connection.ts";
+import { SpdyConnection } from "../../../src/lib/spdy/index.ts";
 import { createByteReader, encodeFrame } from "../../../src/lib/base/index.ts";
 import { createAuthority, issueCertificate } from "../../../src/lib/pki/index.ts";
 import { type ByteStream, type ContainerScript } from "../../../src/node/runtime/index.ts";

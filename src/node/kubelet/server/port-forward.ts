@@ -2,8 +2,7 @@
 import { createWebSocket, type WebSocketConnection, type World } from "../../../lib/base/index.ts";
 import type { ByteStream } from "../../runtime/index.ts";
 import type { SessionOptions, Transport } from "./session.ts";
-import { SpdyConnection } from "./spdy/connection.ts";
-import type { SpdyStream } from "./spdy/stream.ts";
+import { SpdyConnection, type SpdyStream } from "../../../lib/spdy/index.ts";
 import { portChannelProtocol, portChannelsMax, servePortChannels } from "./port-forward-channels.ts";
 
 /** KEP-4006: SPDY/3.1 frames in binary WebSocket messages. */

@@ -2,8 +2,7 @@
 import type { World } from "../../../lib/base/index.ts";
 import type { ByteStream } from "../../runtime/index.ts";
 import type { RemoteCommandClient, RemoteCommandInput, RemoteCommandStreams } from "./remote-command.ts";
-import { SpdyConnection } from "./spdy/connection.ts";
-import type { SpdyStream } from "./spdy/stream.ts";
+import { SpdyConnection, type SpdyStream } from "../../../lib/spdy/index.ts";
 import { parseSize } from "./websocket-client.ts";
 
 export const spdyCommandProtocols = ["v4.channel.k8s.io"] as const;
