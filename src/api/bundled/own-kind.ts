@@ -1,0 +1,76 @@
+/** Declares a kind of the group `kubun.dev`: the reference for clients, and the definition for the API server. */
+import type { KubeObject } from "../meta/object.ts";
+import type {
+  CustomResourceColumnDefinition,
+  CustomResourceDefinition,
+  JSONSchemaProps,
+} from "../types/apiextensions.v1.ts";
+
+const group = "kubun.dev";
+const version = "v1alpha1";
+
+export interface OwnKindOptions {
+  readonly kind: string;
+  readonly plural: string;
+  readonly shortNames?: readonly string[];
+  readonly namespaced: boolean;
+  readonly description: string;
+  /** Besides name and age. */
+  readonly columns: readonly CustomResourceColumnDefinition[];
+  readonly spec: JSONSchemaProps;
+  readonly status: JSONSchemaProps;
+}
+
+export interface OwnKind<T extends KubeObject> {
+  readonly reference: Pick<OwnKindOptions, "kind" | "plural" | "namespaced"> & {
+    readonly group: string;
+    readonly version: string;
+    /** Carries the type of the objects. Never set. */
+    readonly object?: T;
+  };
+  readonly definition: CustomResourceDefinition;
+}
+
+export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): OwnKind<T> {
+  const { kind, plural, shortNames, namespaced, description, columns, spec, status } = options;
+  const names = { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List` };
+  const served = {
+    ...{ name: version, served: true, storage: true, subresources: { status: {} } },
+    additionalPrinterColumns: [...columns, { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" }],
+    schema: { openAPIV3Schema: { ...object({ spec, status }, ["spec"]), description } },
+  };
+  return {
+    reference: { group, version, kind, plural, namespaced },
+    definition: {
+      metadata: { name: `${plural}.${group}` },
+      spec: {
+        group,
+        names: shortNames ? { ...names, shortNames: [...shortNames] } : names,
+        scope: namespaced ? "Namespaced" : "Cluster",
+        versions: [served],
+      },
+    },
+  };
+}
+
+export const text: JSONSchemaProps = { type: "string" };
+
+export const object = (properties: Record<string, JSONSchemaProps>, required?: string[]): JSONSchemaProps => ({
+  type: "object",
+  ...(required && { required }),
+  properties,
+});
+
+export const conditions: JSONSchemaProps = {
+  type: "array",
+  items: object({ type: text, status: text, reason: text, message: text, lastTransitionTime: text }, [
+    "type",
+    "status",
+  ]),
+};
+
+export const readyColumn: CustomResourceColumnDefinition = {
+  name: "Ready",
+  type: "string",
+  jsonPath: '.status.conditions[?(@.type=="Ready")].status',
+};
