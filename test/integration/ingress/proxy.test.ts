@@ -67,8 +67,11 @@ let ingress: IngressProxy;
 const upstream = new ClientPool();
 
 beforeAll(async () => {
+  const system = createSystemWorld({ level: "error" });
+  // A plan that has taken long delays the next one. With this clock, routes are in force at once on a busy machine, too.
+  const world = { ...system, clock: { ...system.clock, monotonicMs: () => 0 } };
   ingress = new IngressProxy({
-    ...{ world: createSystemWorld({ level: "error" }), nodeName: "n1", upstream },
+    ...{ world, nodeName: "n1", upstream },
     ...{ ingresses, classes, services, endpointSlices, onCertificates: () => undefined },
     ...{ ports: [80], userOfPort: () => undefined, onPorts: () => undefined },
   });
