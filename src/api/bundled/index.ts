@@ -1,9 +1,18 @@
 import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
+import { nodePoolDefinition } from "./node-pool.ts";
+import { serviceTrafficDefinition } from "./service-traffic.ts";
 
 export * from "./gateway-api.ts";
 export { type AddressPool, addressPools } from "./address-pool.ts";
 export { type ClusterImage, clusterImages, workerImagePrefix } from "./cluster-image.ts";
+export { type Machine, type NodePool, nodePools, type NodePoolSpec, type NodePoolStatus } from "./node-pool.ts";
+export * from "./service-traffic.ts";
 
-export const bundledDefinitions: readonly CustomResourceDefinition[] = [addressPoolDefinition, clusterImageDefinition];
+export const bundledDefinitions: readonly CustomResourceDefinition[] = [
+  addressPoolDefinition,
+  clusterImageDefinition,
+  nodePoolDefinition,
+  serviceTrafficDefinition,
+];

@@ -122,6 +122,7 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
   view: [
     rule(read, core, "bindings pods/log"),
     rule(read, "metrics.k8s.io", "nodes pods"),
+    rule(read, "kubun.dev", "servicetraffic"),
     rule(read, gatewayGroup, gatewayKinds),
     rule(
       read,
@@ -166,6 +167,27 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   "kubun:node": [
     paths("get", "/kubun/v1/servers"),
     paths("post", "/kubun/v1/leave /kubun/v1/promotion /kubun/v1/certificates/nodes"),
+  ],
+  "kubun:node-autoscaler": [
+    events,
+    rule("list update watch", "kubun.dev", "nodepools nodepools/status"),
+    rule("delete list update watch", core, "nodes"),
+    rule("create", core, "pods/eviction"),
+    paths("post", "/kubun/v1/tokens"),
+    // What the scheduler reads, for the what-if.
+    rule(
+      "list watch",
+      core,
+      "namespaces persistentvolumeclaims persistentvolumes pods replicationcontrollers services",
+    ),
+    rule("list watch", "apps", "daemonsets replicasets statefulsets"),
+    rule("list watch", "policy", "poddisruptionbudgets"),
+    rule("list watch", "resource.k8s.io", "deviceclasses devicetaintrules resourceclaims resourceslices"),
+    rule("list watch", "storage.k8s.io", "csidrivers csinodes csistoragecapacities storageclasses volumeattachments"),
+  ],
+  "kubun:service-traffic": [
+    rule("list watch", "kubun.dev", "servicetraffic"),
+    rule("patch", "kubun.dev", "servicetraffic/status"),
   ],
   "system:monitoring": [
     paths("get", "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"),
@@ -299,7 +321,9 @@ const clusterBindings: readonly (readonly [string, readonly Subject[], string?])
   ["kubun:join", [group("system:authenticated"), group("system:unauthenticated")]],
   ["kubun:network-policies", [user("system:kube-proxy")]],
   ["kubun:node", [group("system:nodes")]],
+  ["kubun:node-autoscaler", [user("system:node-autoscaler")]],
   ["kubun:node-certificate-renewal", [group("system:nodes")], `${requestRoles}:selfnodeclient`],
+  ["kubun:service-traffic", [user("system:kube-proxy")]],
 ];
 
 const authenticationConfig = "extension-apiserver-authentication";

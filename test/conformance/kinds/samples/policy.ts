@@ -15,10 +15,10 @@ const badBounds: readonly InvalidCase[] = [
     ["spec.maxReplicas: Invalid value: 2: must be greater than or equal to `minReplicas`"],
   ],
   [
-    "0 replicas",
-    ({ spec }) => Object.assign(spec, { minReplicas: 0, maxReplicas: 0 }),
+    "too few replicas",
+    ({ spec }) => Object.assign(spec, { minReplicas: -1, maxReplicas: 0 }),
     [
-      "spec.minReplicas: Invalid value: 0: must be greater than or equal to 1",
+      "spec.minReplicas: Invalid value: -1: must be greater than or equal to 0",
       "spec.maxReplicas: Invalid value: 0: must be greater than 0",
     ],
   ],

@@ -28,6 +28,7 @@ import {
   validateReplicaCounts,
   validateWorkloadSelector,
 } from "./replicas.ts";
+import { validateRolloutAnnotations } from "./rollout-annotations.ts";
 
 export const deployments = defineResource<Deployment>({
   group: "apps",
@@ -88,9 +89,11 @@ function defaults(deployment: Deployment): void {
   defaultPodTemplate((spec.template ??= {}));
 }
 
-function validate({ spec = {} as DeploymentSpec }: Deployment): FieldError[] {
+function validate(deployment: Deployment): FieldError[] {
+  const { spec = {} as DeploymentSpec } = deployment;
   const { minReadySeconds = 0, progressDeadlineSeconds } = spec;
   const errors = [
+    ...validateRolloutAnnotations(deployment),
     ...validateNonnegative(spec.replicas ?? 0, "spec.replicas"),
     ...validateWorkloadSelector(spec.selector, "spec.selector"),
     ...validateReplicatedTemplate(spec.template, comparableSelector(spec.selector), {

@@ -14,6 +14,7 @@ export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler
   shortNames: ["hpa"],
   categories: ["all"],
   namespaced: true,
+  hasGeneration: true,
   subresources: [statusSubresource("HorizontalPodAutoscaler")],
   storedAs: { group: horizontalPodAutoscalers.group, plural: horizontalPodAutoscalers.plural },
   toStored: toV2,

@@ -18,6 +18,7 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
   shortNames: ["hpa"],
   categories: ["all"],
   namespaced: true,
+  hasGeneration: true,
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("HorizontalPodAutoscaler")],
   defaults: ({ spec }) => {
@@ -60,7 +61,7 @@ export function cpuMetric(averageUtilization: number): MetricSpec {
 const quarterMinute = 15;
 
 /** Scale up at once, by 100% or 4 pods in 15 seconds, whichever is more. Scale down without a limit. */
-function defaultBehavior(behavior: HorizontalPodAutoscalerBehavior): void {
+export function defaultBehavior(behavior: HorizontalPodAutoscalerBehavior): void {
   behavior.scaleUp = {
     stabilizationWindowSeconds: 0,
     selectPolicy: "Max",

@@ -24,8 +24,13 @@ export function validateAutoscalerSpec(
   const errors: FieldError[] = [];
   const refuse = (field: "minReplicas" | "maxReplicas", value: number, detail: string) =>
     errors.push(invalidValue(`${path}.${field}`, value, detail));
-  if (minReplicas !== undefined && minReplicas < 1) {
-    refuse("minReplicas", minReplicas, "must be greater than or equal to 1");
+  if (minReplicas !== undefined && minReplicas < 0) {
+    refuse("minReplicas", minReplicas, "must be greater than or equal to 0");
+  }
+  // Without pods, only these metrics can tell when a pod is needed again (KEP-2021).
+  if (minReplicas === 0 && !metrics.some(({ type }) => type === "Object" || type === "External")) {
+    const detail = "must specify at least one Object or External metric to support scaling to zero replicas";
+    errors.push(forbiddenField(`${path}.metrics`, detail));
   }
   if (maxReplicas < 1) refuse("maxReplicas", maxReplicas, "must be greater than 0");
   if (minReplicas !== undefined && maxReplicas < minReplicas) {

@@ -1,0 +1,80 @@
+/** The annotations with which a Deployment asks for protected roll-outs (docs/rollouts.md). */
+import { parseDuration } from "../../../../lib/base/index.ts";
+import type { KubeObject } from "../../../meta/object.ts";
+import { type FieldError, invalidValue } from "../../../meta/status.ts";
+
+export interface RolloutGuard {
+  /** The shares of the requests that a new version gets, one after the other. Empty: no canary. */
+  readonly canaryPercents: readonly number[];
+  /** How long each step and the complete roll-out are watched. */
+  readonly observeMs: number;
+  /** By how many percentage points the errors of the new version may exceed those of the old one. */
+  readonly errorPercentMax: number;
+}
+
+interface Setting<T> {
+  /** Undefined: the text is not valid. */
+  readonly parse: (text: string) => T | undefined;
+  readonly expected: string;
+}
+
+const stepsMax = 20;
+
+const onOrOff: Setting<boolean> = {
+  parse: (text) => (text === "true" ? true : text === "false" ? false : undefined),
+  expected: 'must be "true" or "false"',
+};
+
+const percentOf = (text: string): number => Number(/^\s*(\d{1,3}(?:\.\d+)?)%\s*$/.exec(text)?.[1]);
+const onlyIf = <T>(value: T, isValid: boolean): T | undefined => (isValid ? value : undefined);
+
+const settings = {
+  "auto-rollback": onOrOff,
+  "replace-before-eviction": onOrOff,
+  "restart-on-change": onOrOff,
+  canary: {
+    parse(text) {
+      const percents = text.split(",", stepsMax + 1).map(percentOf);
+      const isRising = percents.every((each, at) => Number.isInteger(each) && each > (percents[at - 1] ?? 0));
+      return onlyIf(percents, isRising && percents.length <= stepsMax && percents.at(-1)! <= 100);
+    },
+    expected: `must be at most ${stepsMax} rising percentages, such as 10%,50%`,
+  } satisfies Setting<readonly number[]>,
+  "observe-for": {
+    parse: (text) => onlyIf(parseDuration(text), (parseDuration(text) ?? 0) >= 1000),
+    expected: "must be a duration of at least a second, such as 5m",
+  } satisfies Setting<number>,
+  "max-error-rate": {
+    parse: (text) => onlyIf(percentOf(text), percentOf(text) <= 100),
+    expected: "must be a percentage, such as 5%",
+  } satisfies Setting<number>,
+};
+
+type SettingName = keyof typeof settings;
+type Annotated = { readonly metadata: { readonly annotations?: Readonly<Record<string, string>> } };
+
+/** The value of the annotation `kubun.dev/<name>`. Undefined if it is absent or not valid. */
+export function rolloutSetting<Name extends SettingName>({ metadata }: Annotated, name: Name) {
+  const text = metadata.annotations?.[`kubun.dev/${name}`];
+  return (text === undefined ? undefined : settings[name].parse(text)) as ReturnType<(typeof settings)[Name]["parse"]>;
+}
+
+/** Undefined: roll-outs are those of Kubernetes. A canary includes the automatic rollback. */
+export function rolloutGuardOf(deployment: Annotated): RolloutGuard | undefined {
+  const canaryPercents = rolloutSetting(deployment, "canary");
+  if (canaryPercents === undefined && rolloutSetting(deployment, "auto-rollback") !== true) return undefined;
+  return {
+    canaryPercents: canaryPercents ?? [],
+    observeMs: rolloutSetting(deployment, "observe-for") ?? 60_000,
+    errorPercentMax: rolloutSetting(deployment, "max-error-rate") ?? 5,
+  };
+}
+
+/** A misspelt value would switch a protection off without a word. */
+export function validateRolloutAnnotations({ metadata }: KubeObject): FieldError[] {
+  return Object.entries(settings).flatMap(([name, { parse, expected }]) => {
+    const text = metadata.annotations?.[`kubun.dev/${name}`];
+    if (text === undefined || parse(text) !== undefined) return [];
+    return [invalidValue(`metadata.annotations[kubun.dev/${name}]`, text, expected)];
+  });
+}
