@@ -24,6 +24,7 @@ import { podSecurity } from "./plugins/pod-security/plugin.ts";
 import { podTopologyLabels } from "./plugins/pod-topology-labels.ts";
 import { priority } from "./plugins/priority.ts";
 import { rbacEscalation } from "./plugins/rbac-escalation.ts";
+import { replaceBeforeEviction } from "./plugins/replace-before-eviction.ts";
 import { runtimeClass } from "./plugins/runtime-class.ts";
 import { serviceAccount } from "./plugins/service-account.ts";
 import { storageObjectInUseProtection } from "./plugins/storage-object-in-use-protection.ts";
@@ -61,6 +62,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     denyServiceExternalIPs,
     externalIpRanges(context.externalIpRanges),
     podTopologyLabels(context),
+    replaceBeforeEviction(context),
     rbacEscalation(context),
     paramAccess(context),
     deviceRequests(context),

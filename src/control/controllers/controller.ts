@@ -81,6 +81,8 @@ export interface KindControllerParts<T extends KubeObject> {
   readonly memories?: readonly KeyMemory[];
   /** Called for objects that exist, once every memory has caught up. */
   reconcile(object: T, key: string): Promise<ReconcileResult>;
+  /** Ends what `setUp` started besides the watches. */
+  stop?(): void;
 }
 
 export interface KeyMemory {
@@ -101,9 +103,10 @@ export function defineController<T extends KubeObject>(definition: KindControlle
     ...identity,
     setUp(context) {
       const objects = context.informers.informer(resource);
-      const { watches = [], memories = [], reconcile } = setUp(context, objects);
+      const { watches = [], memories = [], reconcile, stop } = setUp(context, objects);
       const keysOf = (object: T) => (!filter || filter(object) ? [keyOf(object)] : []);
       return {
+        ...(stop && { stop }),
         watches: [watch(objects, keysOf), ...watches],
         async reconcile(key) {
           const object = objects.get(key);

@@ -7,6 +7,7 @@ export { certificateApprover, certificateCleaner, certificateSigner } from "./ce
 export { podCertificateRequestCleaner } from "./certificates/pod-request-cleaner.ts";
 export { clusterDnsController } from "./cluster-dns/controller.ts";
 export { clusterRoleAggregationController } from "./clusterrole-aggregation/controller.ts";
+export { daemonSetRestarter, deploymentRestarter, statefulSetRestarter } from "./config-restart/controller.ts";
 export { cronJobController } from "./cronjob/controller.ts";
 export { customResourceDefinitionController } from "./customresourcedefinition/controller.ts";
 export { daemonSetController } from "./daemonset/controller.ts";
@@ -19,6 +20,7 @@ export { endpointSliceMirroringController } from "./endpointslicemirroring/contr
 export { flowSchemaController } from "./flowschema/controller.ts";
 export { garbageCollector } from "./garbage-collector/controller.ts";
 export { hostCertificatesController } from "./ingress/certificates-controller.ts";
+export { horizontalPodAutoscalerController } from "./horizontalpodautoscaler/controller.ts";
 export { gatewayController } from "./gateway/controller.ts";
 export { ingressController } from "./ingress/controller.ts";
 export { jobController, jobOrphansController } from "./job/controller.ts";
@@ -34,6 +36,7 @@ export { claimProtection, ephemeralClaims, volumeProtection } from "./persistent
 export { podGarbageCollector } from "./pod-gc/controller.ts";
 export { disruptionController } from "./poddisruptionbudget/controller.ts";
 export { replicaSetController, replicationController } from "./replicaset/controller.ts";
+export { rolloutGuard } from "./rollout-guard/controller.ts";
 export { rootCaPublisher } from "./root-ca/controller.ts";
 export { trustBundlePublisher } from "./root-ca/trust-bundle.ts";
 export { resourceClaimController, resourceClaimReleaser } from "./resourceclaim/controller.ts";
@@ -42,6 +45,7 @@ export { resourceQuotaController } from "./resourcequota/controller.ts";
 export { serviceAccountTokensController } from "./service-account-tokens/controller.ts";
 export { serviceAccountController } from "./serviceaccount/controller.ts";
 export { serviceCidrController } from "./servicecidr/controller.ts";
+export { serviceTrafficController } from "./service-traffic/controller.ts";
 export { statefulSetController } from "./statefulset/controller.ts";
 export { storageVersionMigrator } from "./storageversionmigration/controller.ts";
 export { validatingAdmissionPolicyController } from "./validatingadmissionpolicy/controller.ts";

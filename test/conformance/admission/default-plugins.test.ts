@@ -16,6 +16,7 @@ const absent: Readonly<Record<string, string>> = {
 /** On by default here and not upstream, with the reason. */
 const additional: Readonly<Record<string, string>> = {
   AdmissionPolicyParamAccess: "upstream checks it in the storage of policies and bindings",
+  ReplaceBeforeEviction: "it acts only on Deployments with the annotation kubun.dev/replace-before-eviction",
   ClaimStatusAuthors: "upstream checks it in the strategy of ResourceClaims",
   DeviceRequests: "upstream checks it in the validation of ResourceClaims and DeviceClasses",
   NodeRestriction: "upstream has it off by default, and its installers switch it on",

@@ -2,20 +2,20 @@
  * The next step of a Deployment: it may create the ReplicaSet of a new template, change sizes, and delete old
  * ReplicaSets. The events of these writes wake the controller, which then plans the next step. Pure.
  */
+import { rolloutGuardOf } from "../../../api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "../../../api/types/apps.v1.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 import {
+  compareRevisions,
   newReplicaSet,
   nextRevision,
   refreshed,
   revisionAnnotation,
-  revisionOf,
   sortRevisions,
   type Revisions,
 } from "./revisions.ts";
 import {
-  compareAge,
   desiredReplicasAnnotation,
   isRollingUpdate,
   replicasOf,
@@ -26,6 +26,7 @@ import {
   type Sizes,
 } from "./sizes.ts";
 import {
+  canaryConditions,
   condition,
   countedStatus,
   deadlineInMs,
@@ -35,6 +36,7 @@ import {
   rolloutStatus,
   withCondition,
 } from "./status.ts";
+import { isCanaryAvailable, sizesForCanary, trialOf } from "./trial.ts";
 
 export interface DeploymentFacts {
   readonly deployment: Deployment;
@@ -65,14 +67,38 @@ export interface ReplicaSetUpdate {
 
 export function planDeployment(facts: DeploymentFacts): DeploymentPlan {
   const { deployment, replicaSets, nowMs } = facts;
-  const conditions = pauseConditions(deployment, deployment.status?.conditions ?? [], nowMs);
-  const draft: Draft = { facts, conditions, revisions: sortRevisions(deployment, replicaSets), original: new Map() };
+  const revisions = sortRevisions(deployment, replicaSets);
+  const trial = trialOf(deployment, revisions);
+  const watched = trial && isCanaryAvailable(deployment, trial) && !deployment.spec?.paused ? trial.percent : undefined;
+  const known = canaryConditions(deployment.status?.conditions ?? [], watched, nowMs);
+  const draft: Draft = { facts, conditions: pauseConditions(deployment, known, nowMs), revisions, original: new Map() };
   if (deployment.metadata.deletionTimestamp) return finish(draft, "counted");
+  // The guard is about to take the template back.
+  if (trial?.step === "failed" && !deployment.spec?.paused) return finish(draft, "counted");
+  const canary = deployment.spec?.paused ? undefined : planCanary(draft);
+  if (canary) return canary;
   if (deployment.spec?.paused || isScalingEvent(deployment, replicaSets)) {
     const scaled = withSizes(withRefreshed(draft), (each) => sizesForScaling(deployment, each.current, each.old));
     return finish(scaled, "counted", deployment.spec?.paused ? cleanUp(deployment, scaled.revisions.old) : []);
   }
   return isRollingUpdate(deployment) ? planRollingUpdate(draft) : planRecreate(draft);
+}
+
+/** Undefined if the current template is not in a step of a canary. */
+function planCanary(draft: Draft): DeploymentPlan | undefined {
+  const { deployment } = draft.facts;
+  if (rolloutGuardOf(deployment) === undefined) return undefined;
+  const ready = withCurrent(draft);
+  const trial = trialOf(deployment, ready.revisions);
+  if (trial?.percent === undefined) return undefined;
+  const sized = withSizes(ready, ({ old }) => sizesForCanary(deployment, trial, old));
+  if (ready.create === undefined) return finish(sized, "rollout");
+  // The new ReplicaSet is not on the server yet, so it is created with its size, and not updated.
+  const create = sized.revisions.current!;
+  return finish(
+    { ...sized, create, original: new Map([...sized.original].filter(([to]) => to !== create)) },
+    "rollout",
+  );
 }
 
 function planRollingUpdate(draft: Draft): DeploymentPlan {
@@ -199,7 +225,8 @@ function isScalingEvent(deployment: Deployment, replicaSets: readonly ReplicaSet
 function cleanUpIfComplete({ facts: { deployment, nowMs }, revisions: { current, old }, conditions }: Draft) {
   const all = current ? [...old, current] : old;
   const status = countedStatus({ deployment, current, all, nowMs }, conditions);
-  return isComplete(deployment, status) ? cleanUp(deployment, old) : [];
+  // A version on trial needs the one before it.
+  return isComplete(deployment, status) && !trialOf(deployment, { current, old }) ? cleanUp(deployment, old) : [];
 }
 
 /** The oldest ReplicaSets beyond `revisionHistoryLimit`, as far as they have no pods. */
@@ -208,7 +235,7 @@ function cleanUp(deployment: Deployment, old: readonly ReplicaSet[]): readonly R
   if (limit === undefined || limit === null) return [];
   const kept = old.filter((each) => !each.metadata.deletionTimestamp);
   const surplus = Math.max(0, kept.length - limit);
-  const byRevision = [...kept].sort((a, b) => Number(revisionOf(a) - revisionOf(b)) || compareAge(a, b));
+  const byRevision = [...kept].sort(compareRevisions);
   return byRevision.slice(0, surplus).filter((each) => {
     const isSettled = (each.metadata.generation ?? 0) <= (each.status?.observedGeneration ?? 0);
     return isSettled && replicasOf(each) === 0 && (each.status?.replicas ?? 0) === 0;

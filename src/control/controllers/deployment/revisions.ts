@@ -1,13 +1,16 @@
 /** The ReplicaSets of the templates of a Deployment, and their revision numbers. Pure. */
 import { cloneJson } from "../../../lib/base/index.ts";
-import { newControllerRef, podTemplateHash, semanticallyEqual } from "../../../api/index.ts";
+import { newControllerRef, podTemplateHash, rolloutGuardOf, semanticallyEqual } from "../../../api/index.ts";
 import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "../../../api/types/core.v1.ts";
+import { checksumsAnnotation } from "../config-restart/plan.ts";
 import { compareAge, desiredReplicasAnnotation, maxReplicasAnnotation } from "./sizes.ts";
 
 const hashLabel = "pod-template-hash";
 export const revisionAnnotation = "deployment.kubernetes.io/revision";
 export const revisionHistoryAnnotation = "deployment.kubernetes.io/revision-history";
+/** On a ReplicaSet: `step-N` or `failed` (`trial.ts`). */
+export const trialAnnotation = "kubun.dev/trial";
 
 /** Annotations that are about the Deployment itself, and are not copied to its ReplicaSets. */
 const ownAnnotations: ReadonlySet<string> = new Set([
@@ -17,6 +20,8 @@ const ownAnnotations: ReadonlySet<string> = new Set([
   desiredReplicasAnnotation,
   maxReplicasAnnotation,
   "deprecated.deployment.rollback.to",
+  trialAnnotation,
+  checksumsAnnotation,
 ]);
 
 /** Length of the annotation with the revision history. */
@@ -40,7 +45,7 @@ function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpec | und
   return semanticallyEqual(withoutHash(a), withoutHash(b));
 }
 
-function withoutHash(template: PodTemplateSpec | undefined): PodTemplateSpec {
+export function withoutHash(template: PodTemplateSpec | undefined): PodTemplateSpec {
   const { [hashLabel]: _, ...labels } = template?.metadata?.labels ?? {};
   return { ...template, metadata: { ...template?.metadata, labels } };
 }
@@ -50,6 +55,9 @@ export const revisionOf = ({ metadata }: Deployment | ReplicaSet): bigint =>
 
 /** Revisions have 64 bits, and an adopted ReplicaSet may have any of them. Other texts count as 0. */
 const parseRevision = (text = ""): bigint => (/^\d{1,19}$/.test(text) ? BigInt(text) : 0n);
+
+export const compareRevisions = (a: ReplicaSet, b: ReplicaSet): number =>
+  Number(revisionOf(a) - revisionOf(b)) || compareAge(a, b);
 
 /** Higher than all old ones, so that a roll-back to an old template makes that the newest revision. */
 export function nextRevision(old: readonly ReplicaSet[]): bigint {
@@ -100,10 +108,14 @@ function annotationsFor(
   revision: bigint,
 ): Record<string, string> {
   const copied = Object.entries(deployment.metadata.annotations ?? {}).filter(([key]) => !ownAnnotations.has(key));
-  const annotations: Record<string, string> = { ...present, ...Object.fromEntries(copied) };
+  // The ReplicaSet controller acts on this copy, so it must end with the original.
+  const { "kubun.dev/replace-before-eviction": _, ...kept } = present;
+  const annotations: Record<string, string> = { ...kept, ...Object.fromEntries(copied) };
   const old = present[revisionAnnotation];
   if (parseRevision(old) < revision) {
     annotations[revisionAnnotation] = String(revision);
+    const isUnproven = old ? trialAnnotation in present : revision > 1;
+    if (isUnproven && rolloutGuardOf(deployment)) annotations[trialAnnotation] = "step-0";
     if (old) annotations[revisionHistoryAnnotation] = withHistory(present[revisionHistoryAnnotation], old);
   }
   return annotations;

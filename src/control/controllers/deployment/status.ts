@@ -5,6 +5,7 @@ import { availableOf, maxUnavailableOf, replicasOf, sum, totalReplicas } from ".
 
 /** The largest int32 means "no deadline", as upstream. */
 const noDeadline = 2 ** 31 - 1;
+const canaryReason = "CanaryRunning";
 
 export interface StatusFacts {
   readonly deployment: Deployment;
@@ -111,7 +112,8 @@ function isProgressing(old: DeploymentStatus | undefined, next: DeploymentStatus
 
 function hasTimedOut(deployment: Deployment, conditions: Conditions, nowMs: number): boolean {
   const progressing = findCondition(conditions, "Progressing");
-  if (!progressing || progressing.reason === "NewReplicaSetAvailable") return false;
+  if (!progressing || progressing.reason === "NewReplicaSetAvailable" || progressing.reason === canaryReason)
+    return false;
   if (progressing.reason === "ProgressDeadlineExceeded") return true;
   const sinceMs = parseTime(progressing.lastUpdateTime) ?? nowMs;
   return nowMs > sinceMs + deadlineMsOf(deployment);
@@ -121,6 +123,7 @@ function hasTimedOut(deployment: Deployment, conditions: Conditions, nowMs: numb
 export function deadlineInMs(deployment: Deployment, status: DeploymentStatus, nowMs: number): number | undefined {
   const progressing = findCondition(status.conditions, "Progressing");
   if (!hasDeadline(deployment) || deployment.spec?.paused || !progressing) return undefined;
+  if (progressing.reason === canaryReason) return undefined;
   if (isComplete(deployment, status) || progressing.reason === "ProgressDeadlineExceeded") return undefined;
   const sinceMs = parseTime(progressing.lastUpdateTime) ?? nowMs;
   // Times in conditions are whole seconds. With one second more, the deadline has certainly passed.
@@ -147,6 +150,22 @@ export function pauseConditions(deployment: Deployment, conditions: Conditions, 
     );
   }
   return conditions;
+}
+
+/** The deadline stops while the pods of a canary are available and get `percent` of the requests, and restarts afterwards. */
+export function canaryConditions(conditions: Conditions, percent: number | undefined, nowMs: number): Conditions {
+  const known = findCondition(conditions, "Progressing");
+  if (percent === undefined) {
+    const next = condition("Progressing", "True", "ReplicaSetUpdated", "The new ReplicaSet is progressing.");
+    return known?.reason === canaryReason ? withCondition(conditions, next, nowMs) : conditions;
+  }
+  const message = `The new ReplicaSet gets ${percent}% of the requests.`;
+  if (known === undefined || known.message === message) return conditions;
+  return withCondition(
+    without(conditions, "Progressing"),
+    condition("Progressing", "True", canaryReason, message),
+    nowMs,
+  );
 }
 
 function replicaFailure({ current, all }: StatusFacts): NewCondition | undefined {

@@ -9,6 +9,7 @@ import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, podFromTemplate } from "../shared/pod-control.ts";
 import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";
 import { writeStatus } from "../shared/writes.ts";
+import { CordonedPods } from "./cordoned-pods.ts";
 import { countPods, type PodCounts } from "./counts.ts";
 import { planReplicas, planStatus } from "./plan.ts";
 import { PodCounter } from "./pod-counter.ts";
@@ -61,6 +62,7 @@ function replicatedController<T extends Replicated>(
       const selectorOf = (owner: T) => view(owner).spec?.selector;
       const ownedPods = createOwnedPods({ client, resource, owners, pods, podControl, selectorOf });
       const podCounter = new PodCounter(pods, resource.kind);
+      const cordoned = new CordonedPods({ owners, pods, nodes: informers.informer(resourceReferences.nodes) });
       const throttle = new Throttle(world.clock, podsPerMsCounted);
 
       /**
@@ -81,7 +83,7 @@ function replicatedController<T extends Replicated>(
       }
 
       return {
-        watches: [watch(pods, ownedPods.keysFor)],
+        watches: [watch(pods, ownedPods.keysFor), cordoned.watch],
         memories: [podControl.written, throttle],
         async reconcile(owner, key) {
           const isChanged = owner.status?.observedGeneration !== owner.metadata.generation;
@@ -94,7 +96,14 @@ function replicatedController<T extends Replicated>(
           const isSurplus = (known?.active ?? 0) > (replicaSet.spec?.replicas ?? 1);
           const owned = known && !isSurplus ? [] : await ownedPods.of(key, owner);
           const counts = known && !isSurplus ? known : countPods(replicaSet, owned, nowMs);
-          const facts = { replicaSet, counts, owned, related: () => relatedTo(owner), nowMs };
+          const facts = {
+            replicaSet,
+            counts,
+            owned,
+            related: () => relatedTo(owner),
+            nowMs,
+            leaving: cordoned.countOf(owner),
+          };
           const plan = planReplicas(facts);
           const isCounting = plan.create === 0 && plan.remove.length === 0;
           if (isCounting) throttle.ran(key, counts.active);

@@ -16,6 +16,8 @@ export const burstReplicas = 500;
 export interface ReplicaSetFacts {
   readonly replicaSet: ReplicaSet;
   readonly counts: PodCounts;
+  /** Pods that are replaced before their eviction (`cordoned-pods.ts`). Default: none. */
+  readonly leaving?: number;
   /** Empty unless there are too many pods. */
   readonly owned: readonly Pod[];
   /** Pods of all ReplicaSets of the same Deployment, this one included. */
@@ -31,9 +33,10 @@ export interface ReplicaSetPlan {
 }
 
 export function planReplicas(facts: ReplicaSetFacts): ReplicaSetPlan {
-  const { replicaSet, counts, owned, related, nowMs } = facts;
+  const { replicaSet, counts, owned, related, nowMs, leaving = 0 } = facts;
   if (replicaSet.metadata.deletionTimestamp) return { create: 0, remove: [], isLast: true };
-  const missing = (replicaSet.spec?.replicas ?? 1) - counts.active;
+  const wanted = replicaSet.spec?.replicas ?? 1;
+  const missing = wanted + Math.min(wanted, leaving) - counts.active;
   const isLast = Math.abs(missing) <= burstReplicas;
   if (missing >= 0) return { create: Math.min(missing, burstReplicas), remove: [], isLast };
   const surplus = Math.min(-missing, burstReplicas);

@@ -29,6 +29,8 @@ export interface ServedKinds {
   readonly ready: Promise<void>;
   /** The kind in its preferred version. Undefined if it is not served. */
   find(of: { readonly group: string; readonly plural: string }): DiscoveredResource | undefined;
+  /** The same for a reference to an object. Its version does not matter. */
+  findKind(of: { readonly apiVersion?: string; readonly kind: string }): DiscoveredResource | undefined;
   /** Reports all present kinds as added, and then all changes. */
   follow(follower: KindSubscriber): void;
   stop(): void;
@@ -96,6 +98,10 @@ export function createServedKinds(of: {
   return {
     ready: ready.promise,
     find: ({ group, plural }) => known.get(`${group}/${plural}`),
+    findKind({ apiVersion = "", kind }) {
+      const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
+      return known.values().find((each) => each.kind === kind && each.group === group);
+    },
     follow(follower) {
       followers.push(follower);
       for (const kind of known.values()) follower.added(kind);

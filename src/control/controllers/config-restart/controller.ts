@@ -1,0 +1,88 @@
+/** Rolls a workload out again when a ConfigMap or Secret of its pods changes (`kubun.dev/restart-on-change`). */
+import { type Client, type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
+import { canonicalJson, formatMicroTime, keyOf, type KubeObject, rolloutSetting } from "../../../api/index.ts";
+import type { ConfigMap, PodTemplateSpec } from "../../../api/types/core.v1.ts";
+import { equalJson } from "../../../lib/base/index.ts";
+import { type ControllerDescriptor, defineController, eventPermission, watch } from "../controller.ts";
+import { ifFound } from "../shared/writes.ts";
+import { checksumsAnnotation, compareChecksums, parseChecksums, sourcesOf } from "./plan.ts";
+
+type Workload = KubeObject & { readonly spec?: { readonly template?: PodTemplateSpec } };
+
+const sourceKinds: Readonly<Record<string, ResourceReference<KubeObject>>> = {
+  ConfigMap: resourceReferences.configMaps,
+  Secret: resourceReferences.secrets,
+};
+
+const bySource = "configSource";
+const isWatched = (workload: Workload): boolean => rolloutSetting(workload, "restart-on-change") === true;
+
+export const deploymentRestarter = restarter(resourceReferences.deployments);
+export const statefulSetRestarter = restarter(resourceReferences.statefulSets);
+export const daemonSetRestarter = restarter(resourceReferences.daemonSets);
+
+function restarter(resource: ResourceReference<Workload>): ControllerDescriptor {
+  return defineController({
+    name: `config-restart-${resource.plural}`,
+    identity: "config-restart-controller",
+    for: resource,
+    filter: isWatched,
+    concurrency: 2,
+    permissions: [
+      { apiGroups: ["apps"], resources: [resource.plural], verbs: ["patch"] },
+      { apiGroups: [""], resources: ["configmaps", "secrets"], verbs: ["get"] },
+      eventPermission,
+    ],
+    setUp({ client, world, informers, recorder }, workloads) {
+      workloads.addIndex(bySource, (each) =>
+        isWatched(each) ? sourcesOf(each.spec?.template).map((source) => `${each.metadata.namespace}/${source}`) : [],
+      );
+      return {
+        watches: Object.entries(sourceKinds).map(([kind, reference]) =>
+          watch(informers.informer(reference, { metadataOnly: true }), ({ metadata: { namespace, name } }) =>
+            workloads.byIndex(bySource, `${namespace}/${kind}/${name}`).map(keyOf),
+          ),
+        ),
+        async reconcile(workload) {
+          if (!isWatched(workload)) return;
+          const { name = "", namespace, resourceVersion, annotations } = workload.metadata;
+          const found = new Map<string, string | undefined>();
+          for (const source of sourcesOf(workload.spec?.template))
+            found.set(source, await checksumOf(client, workload, source));
+          const known = parseChecksums(annotations?.[checksumsAnnotation]);
+          const { checksums, changed } = compareChecksums(known, found);
+          if (equalJson(checksums, known)) return;
+          const restart = { "kubun.dev/config-changed-at": formatMicroTime(world.clock.now()) };
+          const patch = {
+            metadata: { resourceVersion, annotations: { [checksumsAnnotation]: JSON.stringify(checksums) } },
+            ...(changed.length > 0 && { spec: { template: { metadata: { annotations: restart } } } }),
+          };
+          await client.patch(resource, { name, namespace }, patch, { type: "merge" });
+          if (changed.length === 0) return;
+          recorder.event(workload, {
+            type: "Normal",
+            reason: "ConfigChanged",
+            message: `New pods for ${changed.join(", ")}`,
+          });
+        },
+      };
+    },
+  });
+}
+
+/**
+ * Users who may not read a Secret see its checksum. It has only 32 bits and includes the uid of the Secret, which they do not
+ * know, so it does not help them to guess a password.
+ */
+async function checksumOf(client: Client, { metadata }: Workload, source: string): Promise<string | undefined> {
+  const [kind = "", name = ""] = source.split("/");
+  const found = await ifFound(client.get(sourceKinds[kind]!, { name, namespace: metadata.namespace }));
+  if (found === undefined) return undefined;
+  const { data, binaryData } = found as ConfigMap;
+  const salt = kind === "Secret" ? found.metadata.uid : "";
+  const digest = await crypto.subtle.digest(
+    "SHA-256",
+    new TextEncoder().encode(canonicalJson([salt, data, binaryData])),
+  );
+  return new DataView(digest).getUint32(0).toString(16);
+}

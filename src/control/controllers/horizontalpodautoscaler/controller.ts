@@ -1,0 +1,181 @@
+/** Sets the replicas of a workload by its metrics, as HorizontalPodAutoscalers say. */
+import { resourceReferences } from "../../../api/client/index.ts";
+import { formatTime, isConditionTrue, keyOf, semanticallyEqual, serviceTraffic } from "../../../api/index.ts";
+import type { HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus } from "../../../api/types/autoscaling.v2.ts";
+import { equalJson } from "../../../lib/base/index.ts";
+import { type ControllerContext, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
+import { byMeasuredService, indexAutoscalers, TrafficLog } from "../service-traffic/index.ts";
+import { indexPods } from "../shared/pods.ts";
+import { type History, remember } from "./behavior.ts";
+import { readMetric } from "./metrics.ts";
+import {
+  ableToGetScale,
+  type AutoscalerPlan,
+  type Finding,
+  planAutoscaler,
+  planWithoutMetrics,
+  rescaledTo,
+  scaledToZero,
+  statusWith,
+} from "./plan.ts";
+import type { Reading } from "./proposal.ts";
+import { readTarget, SelectedPods, type Target } from "./target.ts";
+
+const { horizontalPodAutoscalers: resource } = resourceReferences;
+
+/** As upstream's `--horizontal-pod-autoscaler-sync-period`. Reports of the proxies wake an autoscaler earlier. */
+const periodMs = 15_000;
+
+export const horizontalPodAutoscalerController: ControllerDescriptor = {
+  name: "horizontal-pod-autoscaler",
+  concurrency: 20,
+  permissions: [
+    { apiGroups: ["autoscaling"], resources: ["horizontalpodautoscalers"], verbs: ["get", "list", "watch"] },
+    { apiGroups: ["autoscaling"], resources: ["horizontalpodautoscalers/status"], verbs: ["update"] },
+    { apiGroups: ["*"], resources: ["*/scale"], verbs: ["get", "patch", "update"] },
+    { apiGroups: ["metrics.k8s.io"], resources: ["pods"], verbs: ["list"] },
+    { apiGroups: ["custom.metrics.k8s.io", "external.metrics.k8s.io"], resources: ["*"], verbs: ["get", "list"] },
+    eventPermission,
+  ],
+  setUp(context) {
+    const { informers, world } = context;
+    const autoscalers = indexAutoscalers(informers.informer(resource));
+    const pods = indexPods(informers.informer(resourceReferences.pods));
+    const reports = informers.informer(serviceTraffic);
+    const traffic = new TrafficLog(reports, world.clock);
+    const scaler = new Scaler({ ...context, traffic, selected: new SelectedPods(pods) });
+    return {
+      watches: [
+        // A new status must not wake the autoscaler: with a metric that always changes, it would never rest.
+        watchChanges(autoscalers, (change, enqueue) => {
+          if (change.type !== "updated" || !equalJson(change.old.spec, change.object.spec))
+            enqueue(keyOf(change.object));
+        }),
+        watchChanges(reports, ({ object }, enqueue) => {
+          for (const each of autoscalers.byIndex(byMeasuredService, keyOf(object))) enqueue(keyOf(each));
+        }),
+        { synced: pods.synced, start: () => () => undefined },
+      ],
+      async reconcile(key) {
+        const known = autoscalers.get(key);
+        if (known === undefined) return scaler.forget(key);
+        await scaler.run(key, known);
+        return { requeueAfterMs: periodMs };
+      },
+      stop: () => traffic.stop(),
+    };
+  },
+};
+
+type ScalerContext = ControllerContext & { readonly traffic: TrafficLog; readonly selected: SelectedPods };
+type StatusChanges = Parameters<typeof statusWith>[1];
+
+class Scaler {
+  readonly #context: ScalerContext;
+  readonly #histories = new Map<string, History>();
+
+  constructor(context: ScalerContext) {
+    this.#context = context;
+  }
+
+  forget(key: string): undefined {
+    this.#histories.delete(key);
+    this.#context.selected.forget(key);
+  }
+
+  async run(key: string, { metadata: { name = "", namespace } }: HorizontalPodAutoscaler): Promise<void> {
+    const { client, kinds } = this.#context;
+    // The informer may lack the last status, which says whether this autoscaler has scaled to zero.
+    let autoscaler = await client.get(resource, { name, namespace });
+    const target = await readTarget(client, kinds, autoscaler).catch((error: Error) => error);
+    if (target instanceof Error) {
+      this.#context.selected.forget(key);
+      const message = `the HPA controller was unable to get the target's current scale: ${target.message}`;
+      await this.#write(autoscaler, { findings: [this.#warn(autoscaler, "AbleToScale", "FailedGetScale", message)] });
+      return;
+    }
+    const replicas = target.scale.spec?.replicas ?? 0;
+    const plan = planWithoutMetrics(autoscaler, replicas) ?? (await this.#planByMetrics(key, autoscaler, target));
+    const changes: StatusChanges = {
+      findings: [ableToGetScale, ...plan.conditions],
+      currentReplicas: replicas,
+      currentMetrics: plan.metrics && [...plan.metrics],
+      ...(plan.replicas !== undefined && { desiredReplicas: plan.replicas }),
+    };
+    // This condition comes before the change. After a crash in between, zero replicas would look like a pause.
+    if (plan.replicas === 0 && replicas > 0)
+      autoscaler = await this.#write(autoscaler, { findings: [scaledToZero(true)] });
+    const { findings, ...more } = await this.#carryOut(key, autoscaler, target, plan);
+    await this.#write(autoscaler, { ...changes, ...more, findings: [...changes.findings, ...findings] });
+  }
+
+  async #planByMetrics(key: string, autoscaler: HorizontalPodAutoscaler, { scale }: Target): Promise<AutoscalerPlan> {
+    const { world, recorder, selected } = this.#context;
+    const { namespace = "" } = autoscaler.metadata;
+    const { selector = "", replicas: presentReplicas = 0 } = scale.status ?? {};
+    const inactive = (reason: string, message: string): AutoscalerPlan => ({
+      conditions: [this.#warn(autoscaler, "ScalingActive", reason, message)],
+    });
+    if (selector === "") return inactive("InvalidSelector", "the HPA target's scale is missing a selector");
+    let selection: ReturnType<SelectedPods["select"]>;
+    try {
+      selection = selected.select(key, namespace, selector);
+    } catch (error) {
+      return inactive("InvalidSelector", (error as Error).message);
+    }
+    const { pods, rival } = selection;
+    if (rival)
+      return inactive("AmbiguousSelector", `pods by selector ${selector} are also controlled by the HPA ${rival}`);
+
+    const readings: Reading[] = [];
+    // One after the other: an autoscaler with a thousand metrics must not flood their servers.
+    for (const metric of autoscaler.spec!.metrics ?? []) {
+      readings.push(await readMetric(this.#context, metric, { namespace, selector }));
+    }
+    const step = this.#step(key, autoscaler, scale.spec?.replicas ?? 0);
+    const plan = planAutoscaler({ ...step, autoscaler, presentReplicas, pods, readings, nowMs: world.clock.now() });
+    this.#histories.set(key, remember(step, plan));
+    for (const warning of plan.warnings ?? []) recorder.event(autoscaler, { type: "Warning", ...warning });
+    return plan;
+  }
+
+  async #carryOut(key: string, autoscaler: HorizontalPodAutoscaler, target: Target, plan: AutoscalerPlan) {
+    const { world, recorder } = this.#context;
+    const from = target.scale.spec?.replicas ?? 0;
+    const { replicas = from, reason } = plan;
+    if (replicas === from) {
+      const isOutdated = from > 0 && isConditionTrue(autoscaler.status?.conditions, "ScaledToZero");
+      return { findings: isOutdated ? [scaledToZero(false)] : [] };
+    }
+    const message = `New size: ${replicas}; reason: ${reason}`;
+    try {
+      await target.rescale(replicas);
+    } catch (error) {
+      const why = `${message}; error: ${(error as Error).message}`;
+      return { findings: [this.#warn(autoscaler, "AbleToScale", "FailedUpdateScale", why)] };
+    }
+    this.#histories.set(key, remember(this.#step(key, autoscaler, from), { change: replicas - from }));
+    recorder.event(autoscaler, { type: "Normal", reason: "SuccessfulRescale", message });
+    const lastScaleTime = formatTime(world.clock.now());
+    return { findings: [rescaledTo(replicas), scaledToZero(replicas === 0)], lastScaleTime };
+  }
+
+  /** A new leader knows no earlier recommendations. With the present size as the first one, it does not shrink at once. */
+  #step(key: string, { spec }: HorizontalPodAutoscaler, replicas: number) {
+    const atMs = this.#context.world.clock.monotonicMs();
+    const history = this.#histories.get(key) ?? { recommendations: [{ atMs, replicas }], changes: [] };
+    return { spec: spec!, history, replicas, atMs };
+  }
+
+  #warn(autoscaler: HorizontalPodAutoscaler, type: string, reason: string, message: string): Finding {
+    this.#context.recorder.event(autoscaler, { type: "Warning", reason, message });
+    return [type, false, reason, message];
+  }
+
+  async #write(autoscaler: HorizontalPodAutoscaler, changes: StatusChanges): Promise<HorizontalPodAutoscaler> {
+    const { client, world } = this.#context;
+    const status: HorizontalPodAutoscalerStatus = statusWith(autoscaler, changes, world.clock.now());
+    if (semanticallyEqual(status, autoscaler.status)) return autoscaler;
+    return client.update(resource, { ...autoscaler, status }, { subresource: "status" });
+  }
+}

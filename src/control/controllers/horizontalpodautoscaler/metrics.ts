@@ -1,0 +1,105 @@
+/** Reads one metric of an autoscaler: from the APIs for resource, custom and external metrics, or from the proxies. */
+import { formatSelector, parseTime, selectorFromLabelSelector } from "../../../api/index.ts";
+import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "../../../api/types/autoscaling.v2.ts";
+import type { PodMetrics } from "../../../api/types/metrics.v1beta1.ts";
+import { parseDuration, within } from "../../../lib/base/index.ts";
+import type { ControllerContext } from "../controller.ts";
+import { measuredService, type TrafficLog } from "../service-traffic/index.ts";
+import { failure, milliOf, type PodSample, type Reading } from "./proposal.ts";
+
+export interface MetricContext extends Pick<ControllerContext, "client" | "kinds" | "world"> {
+  readonly traffic: TrafficLog;
+}
+
+export interface MetricScope {
+  readonly namespace: string;
+  /** Of the pods, as text. */
+  readonly selector: string;
+}
+
+/** Of custom.metrics.k8s.io and external.metrics.k8s.io. */
+interface MetricValue {
+  readonly describedObject?: { readonly name?: string };
+  readonly value: string;
+}
+
+const customGroup = "custom.metrics.k8s.io";
+const timeoutMs = 10_000;
+
+/** Never rejects: whatever a server of metrics does wrong is a failure of this one metric. */
+export async function readMetric(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<Reading> {
+  const result = read(context, metric, scope).catch((error: unknown) => failure((error as Error).message));
+  return within(context.world.clock, timeoutMs, { result, late: failure("the API of the metric does not answer") });
+}
+
+async function read(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<Reading> {
+  const { namespace, selector } = scope;
+  const { resource, containerResource, pods, object, external } = metric;
+  const service = measuredService(metric);
+  if (service !== undefined) {
+    const rate = context.traffic.requestsPerSecond(`${namespace}/${service}`);
+    if (rate === undefined) return failure(`the requests to the Service ${service} are not counted; does it exist?`);
+    return { type: "total", milli: Math.ceil(rate * 1000) };
+  }
+  if (external) {
+    const path = `namespaces/${namespace}/${encodeURIComponent(external.metric.name)}`;
+    const query = { labelSelector: selectorOf(external.metric) };
+    return totalOf(await itemsAt(context, `external.metrics.k8s.io/v1beta1/${path}`, query));
+  }
+  if (object) return totalOf(await customItems(context, pathOf(context, object, namespace), object.metric));
+  if (pods) {
+    const items = await customItems(context, `namespaces/${namespace}/pods/*`, pods.metric, selector);
+    const samples = items.map((each) => [each.describedObject?.name ?? "", sampleOf(each.value)] as const);
+    return { type: "pods", byName: new Map(samples) };
+  }
+  const path = `metrics.k8s.io/v1beta1/namespaces/${namespace}/pods`;
+  const items = await itemsAt<PodMetrics>(context, path, { labelSelector: selector });
+  const name = (resource ?? containerResource)!.name;
+  return { type: "pods", byName: new Map(items.flatMap((each) => usageOf(each, name, containerResource?.container))) };
+}
+
+/** A pod with a container that lacks the resource is left out: its sum would be too small. */
+function usageOf(pod: PodMetrics, resource: string, only: string | undefined): (readonly [string, PodSample])[] {
+  const amounts = pod.containers
+    .filter(({ name }) => only === undefined || name === only)
+    .map(({ usage }) => usage[resource]);
+  if (amounts.length === 0 || amounts.includes(undefined)) return [];
+  const milli = amounts.reduce((sum, each) => sum + milliOf(each!), 0);
+  const sinceMs = (parseTime(pod.timestamp) ?? 0) - (parseDuration(pod.window) ?? 0);
+  return [[pod.metadata.name!, { milli, sinceMs }]];
+}
+
+const sampleOf = (value: string): PodSample => ({ milli: milliOf(value), sinceMs: 0 });
+
+const totalOf = (items: readonly MetricValue[]): Reading => ({
+  type: "total",
+  milli: items.reduce((sum, { value }) => sum + milliOf(value), 0),
+});
+
+/** A namespace is always that of the autoscaler, whichever it names. */
+function pathOf({ kinds }: MetricContext, { describedObject }: ObjectMetricSource, namespace: string): string {
+  const kind = kinds.findKind(describedObject);
+  if (kind === undefined) throw new Error(`the kind ${describedObject.kind} is not served`);
+  const resource = kind.group === "" ? kind.plural : `${kind.plural}.${kind.group}`;
+  if (resource === "namespaces") return `namespaces/${namespace}/metrics`;
+  return `namespaces/${namespace}/${resource}/${encodeURIComponent(describedObject.name)}`;
+}
+
+async function customItems(context: MetricContext, objects: string, metric: MetricIdentifier, labelSelector = "") {
+  const group = await context.client.raw(`/apis/${customGroup}`).catch((cause: unknown) => {
+    throw new Error(`no server of ${customGroup} answers; install an adapter for your metrics`, { cause });
+  });
+  const { preferredVersion } = (await group.json()) as { readonly preferredVersion: { readonly version: string } };
+  const path = `${customGroup}/${preferredVersion.version}/${objects}/${encodeURIComponent(metric.name)}`;
+  return itemsAt(context, path, { labelSelector, metricLabelSelector: selectorOf(metric) });
+}
+
+const selectorOf = ({ selector = {} }: MetricIdentifier): string => formatSelector(selectorFromLabelSelector(selector));
+
+async function itemsAt<T = MetricValue>({ client }: MetricContext, path: string, query: Record<string, string>) {
+  const parameters = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== ""));
+  const response = await client.raw(`/apis/${path}?${parameters}`, { headers: { accept: "application/json" } });
+  const { items } = (await response.json()) as { readonly items?: readonly T[] };
+  if (!items?.length) throw new Error(`no metrics returned from ${path.split("/")[0]}`);
+  return items;
+}

@@ -1,0 +1,166 @@
+import { describe, expect, test } from "bun:test";
+import { formatTime } from "../../../api/index.ts";
+import type { HorizontalPodAutoscalerSpec, MetricSpec } from "../../../api/types/autoscaling.v2.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import { type History, remember } from "./behavior.ts";
+import { planAutoscaler, planWithoutMetrics } from "./plan.ts";
+import { failure, type Reading } from "./proposal.ts";
+
+const nowMs = Date.parse("2027-01-01T12:00:00Z");
+const cpu: MetricSpec = {
+  type: "Resource",
+  resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } },
+};
+const queue: MetricSpec = {
+  type: "External",
+  external: { metric: { name: "queue" }, target: { type: "AverageValue", averageValue: "10" } },
+};
+
+/** Millicores of a ready pod that requests 100, or the state of a pod that tells nothing. */
+type Use = number | "missing" | "pending" | "starting";
+
+function podOf(use: Use, at: number): Pod {
+  const since = formatTime(nowMs - (use === "starting" ? 10_000 : 600_000));
+  const conditions = [{ type: "Ready", status: use === "starting" ? "False" : "True", lastTransitionTime: since }];
+  return {
+    metadata: { name: `p${at}` },
+    spec: { containers: [{ name: "c", resources: { requests: { cpu: "100m" } } }] },
+    status: { phase: use === "pending" ? "Pending" : "Running", startTime: since, conditions },
+  };
+}
+
+const usage = (uses: readonly Use[]): Reading => ({
+  type: "pods",
+  byName: new Map(
+    uses.flatMap((use, at) => {
+      const milli = use === "starting" ? 1000 : use;
+      return typeof milli === "number" ? [[`p${at}`, { milli, sinceMs: nowMs - 15_000 }] as const] : [];
+    }),
+  ),
+});
+
+const specOf = (more: Partial<HorizontalPodAutoscalerSpec>): HorizontalPodAutoscalerSpec => ({
+  ...{ scaleTargetRef: { kind: "Deployment", name: "web" }, minReplicas: 1, maxReplicas: 100, metrics: [cpu] },
+  ...more,
+});
+
+const noHistory: History = { recommendations: [], changes: [] };
+
+function plan(uses: readonly Use[], spec: Partial<HorizontalPodAutoscalerSpec> = {}, readings = [usage(uses)]) {
+  const autoscaler = { metadata: {}, spec: specOf(spec) };
+  const counts = { replicas: uses.length, presentReplicas: uses.length };
+  return planAutoscaler({ autoscaler, ...counts, pods: uses.map(podOf), readings, history: noHistory, atMs: 0, nowMs });
+}
+
+test.each<readonly [string, readonly Use[], number]>([
+  ["twice the target doubles", [100, 100], 4],
+  ["a fifth of it", [10, 10, 10, 10, 10], 1],
+  ["within a tenth nothing changes", [54, 54], 2],
+  ["a missing pod counts as idle before a scale-up", [120, "missing"], 3],
+  ["…and can prevent it", [80, "missing"], 2],
+  ["a missing pod counts as busy before a scale-down", [10, 10, 10, "missing"], 3],
+  ["pending pods are the answer to the load already", [100, 100, "pending", "pending"], 4],
+  ["CPU that a pod uses for its start does not count", [50, "starting"], 2],
+])("CPU: %s", (_, uses, replicas) => expect(plan(uses).recommended).toBe(replicas));
+
+test("the status has the values and the reasons", () => {
+  expect(plan([100, 100], { maxReplicas: 3 })).toMatchObject({
+    ...{ replicas: 3, reason: "cpu resource utilization (percentage of request) above target" },
+    metrics: [
+      { type: "Resource", resource: { name: "cpu", current: { averageUtilization: 100, averageValue: "100m" } } },
+    ],
+    conditions: [{ 2: "ReadyForNewScale" }, { 2: "ValidMetricFound" }, { 1: true, 2: "TooManyReplicas" }],
+  });
+});
+
+test("the tolerance can be set for each direction", () => {
+  expect(plan([54, 54], { behavior: { scaleUp: { tolerance: "0.05" } } }).replicas).toBe(3);
+});
+
+test("a container without a request is named", () => {
+  const memory: MetricSpec = { type: "Resource", resource: { ...cpu.resource!, name: "memory" } };
+  expect(plan([1], { metrics: [memory] }).warnings).toEqual([
+    {
+      reason: "FailedGetResourceMetric",
+      message: expect.stringContaining("missing request for memory in container c of Pod p0"),
+    },
+  ]);
+});
+
+test("the highest metric decides; beside one that fails, it can only add replicas", () => {
+  const both = (uses: readonly Use[], other: Reading) =>
+    plan(uses, { metrics: [cpu, queue] }, [usage(uses), other]).replicas;
+  expect(both([50, 50], { type: "total", milli: 45_000 })).toBe(5);
+  expect(both([100, 100], failure("down"))).toBe(4);
+  expect(both([10, 10], failure("down"))).toBeUndefined();
+});
+
+test("from zero, metrics of pods are not missed", () => {
+  const from = (milli: number) =>
+    plan([], { minReplicas: 0, metrics: [cpu, queue] }, [failure("no pods"), { type: "total", milli }]);
+  expect([from(0), from(1)]).toMatchObject([
+    { replicas: 0, warnings: [] },
+    { replicas: 1, warnings: [] },
+  ]);
+});
+
+test("zero replicas are a pause, unless the autoscaler has set them", () => {
+  const conditions = [{ type: "ScaledToZero", status: "True" }];
+  const own = (minReplicas: number) => ({
+    metadata: {},
+    spec: specOf({ minReplicas }),
+    status: { desiredReplicas: 0, conditions },
+  });
+  expect(planWithoutMetrics({ metadata: {}, spec: specOf({}) }, 0)).toMatchObject({
+    replicas: 0,
+    conditions: [{ 2: "ScalingDisabled" }],
+  });
+  expect(planWithoutMetrics(own(0), 0)).toBeUndefined();
+  expect(planWithoutMetrics(own(2), 0)?.replicas).toBe(2);
+});
+
+describe("over time", () => {
+  /** The replicas after each of these wishes, one every 15 seconds. */
+  function follow(
+    from: number,
+    wishes: readonly number[],
+    behavior?: HorizontalPodAutoscalerSpec["behavior"],
+  ): number[] {
+    const spec = specOf({ metrics: [queue], ...(behavior && { behavior }) });
+    let [replicas, history] = [from, { ...noHistory, recommendations: [{ atMs: 0, replicas: from }] } as History];
+    return wishes.map((wish, at) => {
+      const step = { spec, history, replicas, atMs: at * 15_000 };
+      const readings: Reading[] = [{ type: "total", milli: wish * 10_000 }];
+      const autoscaler = { metadata: {}, spec };
+      const next = planAutoscaler({ ...step, autoscaler, presentReplicas: replicas, pods: [], readings, nowMs });
+      history = remember(step, { recommended: next.recommended!, change: next.replicas! - replicas });
+      return (replicas = next.replicas!);
+    });
+  }
+
+  test("by default, four pods more or twice as many in 15 seconds", () => {
+    expect(follow(1, [50, 50, 50, 50, 50])).toEqual([5, 10, 20, 40, 50]);
+  });
+
+  test("by default, fewer pods after five minutes", () => {
+    expect(follow(10, Array<number>(21).fill(2)).slice(-2)).toEqual([10, 2]);
+  });
+
+  test("a short peak within the window adds nothing", () => {
+    expect(follow(2, [9, 2, 4, 4, 4], { scaleUp: { stabilizationWindowSeconds: 40 } })).toEqual([2, 2, 2, 2, 4]);
+  });
+
+  test("policies count from the beginning of their period", () => {
+    const policies = [
+      { type: "Percent", value: 50, periodSeconds: 30 },
+      { type: "Pods", value: 3, periodSeconds: 30 },
+    ];
+    const down = (selectPolicy: string) =>
+      follow(20, [1, 1, 1, 1], { scaleDown: { stabilizationWindowSeconds: 0, selectPolicy, policies } });
+    expect([down("Max"), down("Min"), down("Disabled")]).toEqual([
+      [10, 10, 5, 5],
+      [17, 17, 14, 14],
+      [20, 20, 20, 20],
+    ]);
+  });
+});

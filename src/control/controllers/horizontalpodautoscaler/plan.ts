@@ -1,0 +1,160 @@
+/** From the readings of all metrics to the number of replicas, and to the status that explains it. Pure. */
+import { formatTime, isConditionTrue, setCondition } from "../../../api/index.ts";
+import type {
+  HorizontalPodAutoscaler,
+  HorizontalPodAutoscalerStatus,
+  MetricSpec,
+  MetricStatus,
+} from "../../../api/types/autoscaling.v2.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import { limit, type Limit, stabilize, type Step } from "./behavior.ts";
+import { type Failure, milliOf, type Proposal, propose, type Reading } from "./proposal.ts";
+
+export interface AutoscalerFacts extends Pick<Step, "history" | "atMs"> {
+  readonly autoscaler: HorizontalPodAutoscaler;
+  /** `spec.replicas` and `status.replicas` of the target's scale. */
+  readonly replicas: number;
+  readonly presentReplicas: number;
+  readonly pods: readonly Pod[];
+  /** In the order of the metrics. */
+  readonly readings: readonly Reading[];
+  readonly nowMs: number;
+}
+
+export interface AutoscalerPlan {
+  /** Absent: the metrics allow no decision. */
+  readonly replicas?: number;
+  /** Why the replicas change, for the Event. */
+  readonly reason?: string;
+  /** What the metrics ask for, before stabilization and limits. */
+  readonly recommended?: number;
+  readonly metrics?: readonly MetricStatus[];
+  readonly conditions: readonly Finding[];
+  readonly warnings?: readonly { readonly reason: string; readonly message: string }[];
+}
+
+/** A condition without its time: type, status, reason, message. */
+export type Finding = readonly [string, boolean, string, string];
+
+const defaultTolerance = "0.1";
+
+/** The plan for a target that is switched off or outside of the range. Undefined: the metrics decide. */
+export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, replicas: number) {
+  const { minReplicas = 1, maxReplicas } = spec!;
+  const plan = (to: number, reason: string): AutoscalerPlan => ({ replicas: to, reason, conditions: [] });
+  // A user who sets the replicas to zero pauses the autoscaler (KEP-2021).
+  if (replicas === 0 && !isConditionTrue(status?.conditions, "ScaledToZero")) {
+    const message = "scaling is disabled since the replica count of the target is zero";
+    return { replicas, conditions: [["ScalingActive", false, "ScalingDisabled", message]] } as AutoscalerPlan;
+  }
+  if (replicas > maxReplicas) return plan(maxReplicas, "Current number of replicas above Spec.MaxReplicas");
+  if (replicas < minReplicas) return plan(minReplicas, "Current number of replicas below Spec.MinReplicas");
+  return undefined;
+}
+
+/** The metric that asks for most decides. While a metric fails, the others can only add replicas. */
+export function planAutoscaler(facts: AutoscalerFacts): AutoscalerPlan {
+  const { autoscaler, replicas, presentReplicas, pods, readings, nowMs } = facts;
+  const { metrics: specs = [], behavior } = autoscaler.spec!;
+  const toleranceOf = (text = defaultTolerance): number => milliOf(text) / 1000;
+  const tolerance = {
+    down: toleranceOf(behavior?.scaleDown?.tolerance),
+    up: toleranceOf(behavior?.scaleUp?.tolerance),
+  };
+  const workload = { wantedReplicas: replicas, presentReplicas, pods, tolerance, nowMs };
+  const results = specs.map((spec, at) => ({ spec, result: propose(spec, readings[at]!, workload) }));
+  const metrics = results.map(({ spec, result }) => metricStatus(spec, result));
+  // Without pods, there are no metrics of pods.
+  const expected = results.filter(({ spec }) => replicas > 0 || spec.object || spec.external);
+  const warnings = expected.flatMap(({ spec, result }) => (result.type === "failure" ? [warningOf(spec, result)] : []));
+  const [highest] = results
+    .flatMap(({ spec, result }) => (result.type === "proposal" ? [{ spec, recommended: result.replicas }] : []))
+    .sort((a, b) => b.recommended - a.recommended);
+
+  const [first] = warnings;
+  if (first && (highest === undefined || highest.recommended < replicas)) {
+    const message = `the HPA was unable to compute the replica count: ${first.message}`;
+    return { metrics, warnings, conditions: [["ScalingActive", false, first.reason, message]] };
+  }
+  const { spec, recommended } = highest!;
+  const step = { ...facts, spec: autoscaler.spec! };
+  const stable = stabilize(recommended, step);
+  const limited = limit(stable, step);
+  const found = `the HPA was able to successfully calculate a replica count from ${nameOf(spec)}`;
+  return {
+    ...{ replicas: limited.replicas, recommended, metrics, warnings },
+    reason: limited.replicas > replicas ? `${nameOf(spec)} above target` : "All metrics below target",
+    conditions: [
+      ["AbleToScale", true, ...stabilization(recommended, stable)],
+      ["ScalingActive", true, "ValidMetricFound", found],
+      limited.by
+        ? ["ScalingLimited", true, limited.by, `the desired replica count is ${limitTexts[limited.by]}`]
+        : ["ScalingLimited", false, "DesiredWithinRange", "the desired count is within the acceptable range"],
+    ],
+  };
+}
+
+function stabilization(recommended: number, stable: number): readonly [string, string] {
+  if (stable === recommended) return ["ReadyForNewScale", "recommended size matches current size"];
+  const [reason, than, taken] =
+    stable > recommended ? ["ScaleDownStabilized", "higher", "highest"] : ["ScaleUpStabilized", "lower", "lowest"];
+  return [reason, `recent recommendations were ${than} than current one, applying the ${taken} recent recommendation`];
+}
+
+const limitTexts: Readonly<Record<Limit, string>> = {
+  ScaleUpLimit: "increasing faster than the maximum scale rate",
+  ScaleDownLimit: "decreasing faster than the maximum scale rate",
+  TooManyReplicas: "more than the maximum replica count",
+  TooFewReplicas: "less than the minimum replica count",
+};
+
+function nameOf({ resource, containerResource, pods, object, external }: MetricSpec): string {
+  const source = resource ?? containerResource;
+  if (source) {
+    const name = `${source.name} ${resource ? "resource" : "container resource"}`;
+    return source.target.averageValue === undefined ? `${name} utilization (percentage of request)` : name;
+  }
+  if (object) return `${object.describedObject.kind} metric ${object.metric.name}`;
+  return pods ? `pods metric ${pods.metric.name}` : `external metric ${external?.metric.name}`;
+}
+
+const warningOf = (spec: MetricSpec, { message }: Failure) => ({
+  reason: `FailedGet${spec.type}Metric`,
+  message: `failed to get ${nameOf(spec)}: ${message}`,
+});
+
+/** The status of a metric is its spec, with the value in place of the target. That of a failed one keeps its place. */
+function metricStatus({ type, ...sources }: MetricSpec, result: Proposal | Failure): MetricStatus {
+  if (result.type === "failure") return { type: "" };
+  const [field, { target: _, ...source }] = Object.entries(sources).find(([, each]) => each)!;
+  return { type, [field]: { ...source, current: result.current } };
+}
+
+export const ableToGetScale: Finding = [
+  ...(["AbleToScale", true, "SucceededGetScale"] as const),
+  "the HPA controller was able to get the target's current scale",
+];
+
+export const rescaledTo = (replicas: number): Finding => [
+  ...(["AbleToScale", true, "SucceededRescale"] as const),
+  `the HPA controller was able to update the target scale to ${replicas}`,
+];
+
+export const scaledToZero = (isZero: boolean): Finding =>
+  isZero
+    ? ["ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero"]
+    : ["ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero"];
+
+/** The status with these changes. Of two findings of one type, the later one counts. */
+export function statusWith(
+  { metadata, status }: HorizontalPodAutoscaler,
+  { findings, ...changes }: Partial<HorizontalPodAutoscalerStatus> & { readonly findings: readonly Finding[] },
+  nowMs: number,
+): HorizontalPodAutoscalerStatus {
+  let conditions = status?.conditions ?? [];
+  for (const [type, isTrue, reason, message] of new Map(findings.map((each) => [each[0], each])).values()) {
+    const next = { type, status: isTrue ? "True" : "False", reason, message };
+    conditions = setCondition(conditions, next, formatTime(nowMs));
+  }
+  return { desiredReplicas: 0, ...status, ...changes, observedGeneration: metadata.generation, conditions };
+}

@@ -1,0 +1,180 @@
+/**
+ * How many replicas one metric asks for ("Algorithm details" in Kubernetes' documentation of the autoscaler). All amounts
+ * are in thousandths of their unit. Pure.
+ */
+import {
+  findCondition,
+  formatQuantity,
+  isSidecar,
+  parseQuantity,
+  parseTime,
+  quantityFromMilli,
+  quantityMilliValue,
+} from "../../../api/index.ts";
+import type { MetricSpec, MetricTarget, MetricValueStatus } from "../../../api/types/autoscaling.v2.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import { isPodReady } from "../shared/pods.ts";
+
+/** What a metrics API has answered. */
+export type Reading =
+  | { readonly type: "pods"; readonly byName: ReadonlyMap<string, PodSample> }
+  | { readonly type: "total"; readonly milli: number }
+  | Failure;
+
+export interface PodSample {
+  readonly milli: number;
+  /** The beginning of the time over which the value is averaged. */
+  readonly sinceMs: number;
+}
+
+export interface Failure {
+  readonly type: "failure";
+  readonly message: string;
+}
+
+export interface Proposal {
+  readonly type: "proposal";
+  readonly replicas: number;
+  readonly current: MetricValueStatus;
+}
+
+/** The workload that is scaled. */
+export interface Workload {
+  readonly wantedReplicas: number;
+  readonly presentReplicas: number;
+  readonly pods: readonly Pod[];
+  /** How far the ratio of value and target may be below and above 1 without a change. */
+  readonly tolerance: { readonly down: number; readonly up: number };
+  readonly nowMs: number;
+}
+
+/** A young pod's use of CPU says little: it may be busy with its own start. */
+const cpuStartUpMs = 5 * 60_000;
+/** A pod that has been unready since this time after its start has never been ready. */
+const firstReadinessMs = 30_000;
+
+export const milliOf = (quantity: string): number => Number(quantityMilliValue(parseQuantity(quantity)));
+
+export const failure = (message: string): Failure => ({ type: "failure", message });
+
+export function propose(metric: MetricSpec, reading: Reading, workload: Workload): Proposal | Failure {
+  if (reading.type === "failure") return reading;
+  if (reading.type === "pods") return fromPods(metric, reading.byName, workload);
+  return fromTotal((metric.object ?? metric.external)!.target, reading.milli, workload);
+}
+
+/** One value for the whole workload, such as the length of a queue. */
+function fromTotal(target: MetricTarget, milli: number, workload: Workload): Proposal | Failure {
+  const { wantedReplicas, presentReplicas, pods } = workload;
+  if (target.averageValue !== undefined && (target.type !== "Value" || target.value === undefined)) {
+    const needed = milli / milliOf(target.averageValue);
+    const replicas = isTolerated(needed / presentReplicas, workload) ? presentReplicas : Math.ceil(needed);
+    return proposal(replicas, { averageValue: quantityOf(Math.ceil(milli / Math.max(1, presentReplicas))) });
+  }
+  const ratio = milli / milliOf(target.value!);
+  const current = { value: quantityOf(milli) };
+  if (wantedReplicas === 0) return proposal(Math.ceil(ratio), current);
+  if (isTolerated(ratio, workload)) return proposal(wantedReplicas, current);
+  if (pods.length === 0) return failure(noPods);
+  return proposal(Math.ceil(ratio * pods.filter(isPodReady).length), current);
+}
+
+const noPods = "no pods returned by selector while calculating replica count";
+
+/** A value of one pod, and what it is compared with: the pod's request, or the target value. */
+interface Share {
+  readonly milli: number;
+  readonly base: number;
+}
+
+/**
+ * One value for each pod. Pods without a usable value make a change smaller, never larger: they count as idle before a
+ * scale-up, and as fully used before a scale-down.
+ */
+function fromPods(metric: MetricSpec, samples: ReadonlyMap<string, PodSample>, workload: Workload): Proposal | Failure {
+  const { wantedReplicas, nowMs } = workload;
+  const { target } = (metric.resource ?? metric.containerResource ?? metric.pods)!;
+  const resource = (metric.resource ?? metric.containerResource)?.name;
+  const percent = target.averageValue === undefined ? target.averageUtilization : undefined;
+  const groups = { measured: [] as Share[], missing: [] as Share[], starting: [] as Share[] };
+  for (const pod of workload.pods) {
+    if (pod.metadata.deletionTimestamp || pod.status?.phase === "Failed") continue;
+    const base =
+      percent === undefined
+        ? milliOf(target.averageValue!)
+        : requestOf(pod, resource!, metric.containerResource?.container);
+    if (typeof base !== "number") return base;
+    const sample = samples.get(pod.metadata.name!);
+    const isStarting = pod.status?.phase === "Pending" || (resource === "cpu" && isCpuOfStart(pod, sample, nowMs));
+    groups[isStarting ? "starting" : sample ? "measured" : "missing"].push({ milli: sample?.milli ?? 0, base });
+  }
+  const { measured, missing, starting } = groups;
+  if (workload.pods.length === 0) return failure(noPods);
+  if (total(measured, "base") === 0)
+    return failure("did not receive metrics for targeted pods (pods might be unready)");
+
+  const current = {
+    ...(percent !== undefined && { averageUtilization: utilizationOf(measured) }),
+    averageValue: quantityOf(Math.floor(total(measured, "milli") / measured.length), resource),
+  };
+  const ratioOf = (shares: readonly Share[]): number =>
+    percent === undefined ? total(shares, "milli") / total(shares, "base") : utilizationOf(shares) / percent;
+  const isUp = ratioOf(measured) > 1;
+  const full = Math.max(100, percent ?? 100) / 100;
+  const assumed = isUp
+    ? [...missing, ...starting].map(({ base }) => ({ base, milli: 0 }))
+    : missing.map(({ base }) => ({ base, milli: base * full }));
+  const ratio = ratioOf([...measured, ...assumed]);
+  if (isTolerated(ratio, workload) || ratio > 1 !== isUp) return proposal(wantedReplicas, current);
+  const replicas = Math.ceil(ratio * (measured.length + assumed.length));
+  if (assumed.length === 0) return proposal(replicas, current);
+  return proposal((isUp ? Math.max : Math.min)(replicas, wantedReplicas), current);
+}
+
+function isCpuOfStart({ status }: Pod, sample: PodSample | undefined, nowMs: number): boolean {
+  if (sample === undefined) return false;
+  const ready = findCondition(status?.conditions, "Ready");
+  const startMs = parseTime(status?.startTime);
+  if (ready === undefined || startMs === undefined) return true;
+  const changeMs = parseTime(ready.lastTransitionTime) ?? 0;
+  const isUnready = ready.status === "False";
+  if (nowMs < startMs + cpuStartUpMs) return isUnready || sample.sinceMs < changeMs;
+  return isUnready && changeMs < startMs + firstReadinessMs;
+}
+
+/** Of one container if it is named. Otherwise the request of the pod itself, or the sum of all that keep running. */
+function requestOf({ metadata, spec }: Pod, resource: string, only: string | undefined): number | Failure {
+  const ofPod = only === undefined ? spec?.resources?.requests?.[resource] : undefined;
+  if (ofPod !== undefined) return milliOf(ofPod);
+  const running = [...(spec?.containers ?? []), ...(spec?.initContainers ?? []).filter(isSidecar)];
+  const containers = running.filter(({ name }) => only === undefined || name === only);
+  if (containers.length === 0) return failure(`container ${only} not found in Pod ${metadata.name}`);
+  let sum = 0;
+  for (const { name, resources } of containers) {
+    const request = resources?.requests?.[resource];
+    if (request === undefined) {
+      return failure(`missing request for ${resource} in container ${name} of Pod ${metadata.name}`);
+    }
+    sum += milliOf(request);
+  }
+  return sum;
+}
+
+const total = (shares: readonly Share[], field: keyof Share): number =>
+  shares.reduce((sum, each) => sum + each[field], 0);
+
+/** Whole percent, as the status shows it. */
+const utilizationOf = (shares: readonly Share[]): number =>
+  Math.min(2 ** 31 - 1, Math.floor((100 * total(shares, "milli")) / total(shares, "base")));
+
+const isTolerated = (ratio: number, { tolerance }: Workload): boolean =>
+  ratio >= 1 - tolerance.down && ratio <= 1 + tolerance.up;
+
+const proposal = (replicas: number, current: MetricValueStatus): Proposal => ({
+  type: "proposal",
+  replicas: Math.max(0, replicas),
+  current,
+});
+
+const quantityOf = (milli: number, resource?: string): string =>
+  formatQuantity(quantityFromMilli(milli, resource === "memory" ? "BinarySI" : "DecimalSI"));

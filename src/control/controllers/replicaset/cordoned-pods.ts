@@ -1,0 +1,43 @@
+/**
+ * `kubun.dev/replace-before-eviction`: a pod on a cordoned node gets a replacement while it still runs. An admission plugin
+ * of the same name refuses its eviction until the replacement is ready.
+ */
+import type { Informer } from "../../../api/client/index.ts";
+import { keyOf, type KubeObject, rolloutSetting } from "../../../api/index.ts";
+import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { type Watch, watchChanges } from "../controller.ts";
+import { byControllerUid, isPodActive } from "../shared/pods.ts";
+
+const replacing = "replacesBeforeEviction";
+const isReplacing = (owner: KubeObject): boolean => rolloutSetting(owner, "replace-before-eviction") === true;
+
+interface Informers<T extends KubeObject> {
+  readonly owners: Informer<T>;
+  readonly pods: Informer<Pod>;
+  readonly nodes: Informer<Node>;
+}
+
+export class CordonedPods<T extends KubeObject> {
+  /** Wakes the owners with the annotation when a node is cordoned or uncordoned. */
+  readonly watch: Watch;
+  readonly #informers: Informers<T>;
+
+  constructor(informers: Informers<T>) {
+    this.#informers = informers;
+    const { owners, nodes } = informers;
+    owners.addIndex(replacing, (owner) => (isReplacing(owner) ? [""] : []));
+    this.watch = watchChanges(nodes, (change, enqueue) => {
+      if (change.type !== "updated" || change.old.spec?.unschedulable === change.object.spec?.unschedulable) return;
+      for (const owner of owners.byIndex(replacing, "")) enqueue(keyOf(owner));
+    });
+  }
+
+  /** 0 for owners without the annotation. */
+  countOf(owner: T): number {
+    if (!isReplacing(owner)) return 0;
+    const { pods, nodes } = this.#informers;
+    const isCordoned = ({ spec }: Pod) => nodes.get(spec?.nodeName ?? "")?.spec?.unschedulable === true;
+    return pods.byIndex(byControllerUid, owner.metadata.uid!).filter((pod) => isPodActive(pod) && isCordoned(pod))
+      .length;
+  }
+}

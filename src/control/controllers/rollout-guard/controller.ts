@@ -1,0 +1,93 @@
+/** Watches the new versions of guarded Deployments: moves a canary on, and rolls back a version that fails. */
+import { resourceReferences } from "../../../api/client/index.ts";
+import { keyOf, rolloutGuardOf, serviceTraffic } from "../../../api/index.ts";
+import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
+import { defineController, eventPermission, watch } from "../controller.ts";
+import { revisionOf, sortRevisions, trialAnnotation, withoutHash } from "../deployment/revisions.ts";
+import { type Trial, trialOf, trialStateOf } from "../deployment/trial.ts";
+import { GuardedDeployments, TrafficLog } from "../service-traffic/index.ts";
+import { isStepAvailable, judge, type Verdict } from "./plan.ts";
+
+const { deployments: deploymentResource, replicaSets: replicaSetResource } = resourceReferences;
+
+/** Monotonic times of the step that is being watched. A new leader begins the step again. */
+interface Observation {
+  readonly step: string;
+  readonly beginMs: number;
+  readonly availableMs: number | undefined;
+}
+
+export const rolloutGuard = defineController({
+  name: "rollout-guard",
+  for: deploymentResource,
+  filter: (deployment) => rolloutGuardOf(deployment) !== undefined,
+  concurrency: 5,
+  permissions: [{ apiGroups: ["apps"], resources: ["deployments", "replicasets"], verbs: ["update"] }, eventPermission],
+  setUp({ client, world, informers, recorder }) {
+    const guarded = new GuardedDeployments(informers);
+    const reports = informers.informer(serviceTraffic);
+    const traffic = new TrafficLog(reports, world.clock);
+    const observations = new Map<string, Observation>();
+
+    function observe(key: string, deployment: Deployment, trial: Trial): Verdict {
+      const nowMs = world.clock.monotonicMs();
+      const step = `${trial.replicaSet.metadata.uid}/${revisionOf(trial.replicaSet)}/${trial.step}`;
+      const known = observations.get(key)?.step === step ? observations.get(key) : undefined;
+      const beginMs = known?.beginMs ?? nowMs;
+      const availableMs = isStepAvailable(deployment, trial) ? (known?.availableMs ?? nowMs) : undefined;
+      observations.set(key, { step, beginMs, availableMs });
+      const services = guarded.servicesOf(deployment);
+      return judge({
+        ...{ deployment, trial, inStep: traffic.sum(services, beginMs), recent: traffic.sum(services) },
+        availableForMs: availableMs === undefined ? undefined : nowMs - availableMs,
+      });
+    }
+
+    function mark(replicaSet: ReplicaSet, state: string | undefined): Promise<ReplicaSet> {
+      const { [trialAnnotation]: _, ...others } = replicaSet.metadata.annotations ?? {};
+      const annotations = state === undefined ? others : { ...others, [trialAnnotation]: state };
+      return client.update(replicaSetResource, { ...replicaSet, metadata: { ...replicaSet.metadata, annotations } });
+    }
+
+    async function carryOut(deployment: Deployment, { replicaSet, fallback, step }: Trial, verdict: Verdict) {
+      const name = `Revision ${revisionOf(replicaSet)}`;
+      if (verdict.type === "advance") {
+        await mark(replicaSet, `step-${verdict.step}`);
+        recorder.event(deployment, { type: "Normal", reason: "CanaryAdvanced", message: `${name} ${verdict.message}` });
+      } else if (verdict.type === "pass") {
+        await mark(replicaSet, undefined);
+        recorder.event(deployment, { type: "Normal", reason: "RolloutVerified", message: `${name} works` });
+      } else if (verdict.type === "roll back") {
+        if (step !== "failed") {
+          await mark(replicaSet, "failed");
+          const message = `${name} is replaced by revision ${revisionOf(fallback)}, because ${verdict.why}`;
+          recorder.event(deployment, { type: "Warning", reason: "RolledBack", message });
+        }
+        const spec = { ...deployment.spec!, template: withoutHash(fallback.spec?.template) };
+        await client.update(deploymentResource, { ...deployment, spec });
+      }
+    }
+
+    return {
+      watches: [
+        watch(guarded.replicaSets, (replicaSet) => guarded.ownerOf(replicaSet).map(keyOf)),
+        watch(reports, (each) => (each.spec.newPods ? guarded.behind(keyOf(each)).map(keyOf) : [])),
+      ],
+      memories: [{ forget: (key) => void observations.delete(key) }],
+      async reconcile(deployment, key) {
+        const revisions = sortRevisions(deployment, guarded.replicaSetsOf(deployment));
+        const trial = trialOf(deployment, revisions);
+        if (trial === undefined) {
+          observations.delete(key);
+          // Without a version to go back to, or without the guard, there is no trial.
+          if (revisions.current && trialStateOf(revisions.current)) await mark(revisions.current, undefined);
+          return undefined;
+        }
+        const verdict = observe(key, deployment, trial);
+        await carryOut(deployment, trial, verdict);
+        return verdict.type === "wait" ? { requeueAfterMs: verdict.ms } : undefined;
+      },
+      stop: () => traffic.stop(),
+    };
+  },
+});

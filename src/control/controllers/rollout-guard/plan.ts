@@ -1,0 +1,67 @@
+/** Whether a version on trial goes on, waits, or is taken back. Pure. */
+import { findCondition, type TrafficCounts } from "../../../api/index.ts";
+import type { Deployment } from "../../../api/types/apps.v1.ts";
+import { isComplete } from "../deployment/status.ts";
+import { isCanaryAvailable, type Trial } from "../deployment/trial.ts";
+
+export interface TrialFacts {
+  readonly deployment: Deployment;
+  readonly trial: Trial;
+  /** The responses of the Deployment's Services since this step began, and in the last minutes. */
+  readonly inStep: TrafficCounts;
+  readonly recent: TrafficCounts;
+  /** How long all pods of this step have been available. Undefined: they are not. */
+  readonly availableForMs: number | undefined;
+}
+
+export type Verdict =
+  | { readonly type: "wait"; readonly ms?: number }
+  | { readonly type: "advance"; readonly step: number; readonly message: string }
+  | { readonly type: "pass" }
+  | { readonly type: "roll back"; readonly why: string };
+
+/** Fewer responses say nothing about a rate. */
+const responsesMin = 20;
+
+export function isStepAvailable(deployment: Deployment, trial: Trial): boolean {
+  if (deployment.spec?.paused) return false;
+  if (trial.percent !== undefined) return isCanaryAvailable(deployment, trial);
+  return isComplete(deployment, deployment.status ?? {});
+}
+
+export function judge(facts: TrialFacts): Verdict {
+  const { deployment, trial, availableForMs } = facts;
+  // A paused Deployment is in the hands of its user.
+  if (deployment.spec?.paused) return { type: "wait" };
+  if (trial.step === "failed") return { type: "roll back", why: "it has failed" };
+  const why = missedDeadline(deployment) ?? excessErrors(facts);
+  if (why !== undefined) return { type: "roll back", why };
+  if (availableForMs === undefined) return { type: "wait" };
+  if (availableForMs < trial.guard.observeMs) return { type: "wait", ms: trial.guard.observeMs - availableForMs };
+  if (trial.percent === undefined) return { type: "pass" };
+  const next = trial.guard.canaryPercents[trial.step + 1];
+  const message = next === undefined ? "replaces all pods" : `gets ${next}% of the requests`;
+  return { type: "advance", step: trial.step + 1, message };
+}
+
+function missedDeadline({ metadata, spec, status }: Deployment): string | undefined {
+  // An older status may be about the version before.
+  if (status?.observedGeneration !== metadata.generation) return undefined;
+  const isMissed = findCondition(status?.conditions, "Progressing")?.reason === "ProgressDeadlineExceeded";
+  return isMissed ? `it has made no progress for ${spec?.progressDeadlineSeconds} seconds` : undefined;
+}
+
+/** Compared with the old version, so that a database that is down for both takes nothing back. */
+function excessErrors({ trial, inStep, recent }: TrialFacts): string | undefined {
+  if (inStep.newResponses < responsesMin) return undefined;
+  const percent = (100 * inStep.newErrors) / inStep.newResponses;
+  const usual = oldErrorPercent(inStep) ?? oldErrorPercent(recent) ?? 0;
+  if (percent - usual <= trial.guard.errorPercentMax) return undefined;
+  const failed = `${inStep.newErrors} of ${inStep.newResponses} requests`;
+  return `it has failed ${failed} (${percent.toFixed(0)}%; the version before: ${usual.toFixed(0)}%)`;
+}
+
+function oldErrorPercent({ responses, errors, newResponses, newErrors }: TrafficCounts): number | undefined {
+  const count = responses - newResponses;
+  return count < responsesMin ? undefined : (100 * (errors - newErrors)) / count;
+}

@@ -1,0 +1,115 @@
+/** Keeps a ServiceTraffic for each Service that an autoscaler measures, or that leads to a guarded Deployment. */
+import { resourceReferences } from "../../../api/client/index.ts";
+import {
+  controllerOf,
+  findCondition,
+  isReason,
+  keyOf,
+  newControllerRef,
+  semanticallyEqual,
+  type ServiceTraffic,
+  serviceTraffic,
+  type ServiceTrafficSpec,
+} from "../../../api/index.ts";
+import type { ReplicaSet } from "../../../api/types/apps.v1.ts";
+import type { HorizontalPodAutoscaler } from "../../../api/types/autoscaling.v2.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import { defineController, watch } from "../controller.ts";
+import { sortRevisions } from "../deployment/revisions.ts";
+import { trialOf, trialStateOf } from "../deployment/trial.ts";
+import { byControllerUid, indexPods } from "../shared/pods.ts";
+import { deleteObject } from "../shared/writes.ts";
+import { GuardedDeployments } from "./guarded-deployments.ts";
+import { byMeasuredService, indexAutoscalers, measuredServices } from "./measured-services.ts";
+import { TrafficLog } from "./traffic-log.ts";
+
+const { group, version, kind, plural } = serviceTraffic;
+const cleanUpMs = 60_000;
+
+export const serviceTrafficController = defineController({
+  name: "service-traffic-controller",
+  for: resourceReferences.services,
+  concurrency: 5,
+  permissions: [
+    { apiGroups: [group], resources: [plural, `${plural}/status`], verbs: ["create", "delete", "patch", "update"] },
+    { apiGroups: [""], resources: ["services/finalizers"], verbs: ["update"] },
+  ],
+  setUp({ client, world, informers }) {
+    const autoscalers = indexAutoscalers(informers.informer(resourceReferences.horizontalPodAutoscalers));
+    const pods = indexPods(informers.informer(resourceReferences.pods));
+    const guarded = new GuardedDeployments(informers);
+    const present = informers.informer(serviceTraffic);
+    const traffic = new TrafficLog(present, world.clock);
+
+    /** Undefined: nothing needs the traffic of this Service. */
+    function specFor(key: string): ServiceTrafficSpec | undefined {
+      const measuring = autoscalers.byIndex(byMeasuredService, key);
+      const deployments = guarded.behind(key);
+      if (measuring.length === 0 && deployments.length === 0) return undefined;
+      const trial = deployments
+        .map((each) => trialOf(each, sortRevisions(each, guarded.replicaSetsOf(each))))
+        .find((each) => each !== undefined);
+      const holding = measuring.some(startsFromZero) ? { holdRequests: true } : {};
+      if (trial === undefined) return holding;
+      const addresses = pods
+        .byIndex(byControllerUid, trial.replicaSet.metadata.uid!)
+        .flatMap(({ status }) => status?.podIPs?.map(({ ip }) => ip) ?? []);
+      const percent = trial.step === "failed" ? 0 : trial.percent;
+      return { ...holding, newPods: { addresses: addresses.sort(), ...(percent !== undefined && { percent }) } };
+    }
+
+    const keysForReplicaSet = (replicaSet: ReplicaSet): readonly string[] =>
+      guarded.ownerOf(replicaSet).flatMap((each) => guarded.servicesOf(each));
+
+    function keysForPod(pod: Pod): readonly string[] {
+      const owner = guarded.replicaSets.get(`${pod.metadata.namespace}/${controllerOf(pod)?.name}`);
+      return owner && trialStateOf(owner) ? keysForReplicaSet(owner) : [];
+    }
+
+    async function removeSilentReports({ metadata: { name = "", namespace } }: ServiceTraffic): Promise<void> {
+      const silent = traffic.silentProxies(`${namespace}/${name}`);
+      if (silent.length === 0) return;
+      const patch = { status: { reports: Object.fromEntries(silent.map((proxy) => [proxy, null])) } };
+      await client.patch(serviceTraffic, { name, namespace }, patch, { type: "merge", subresource: "status" });
+    }
+
+    return {
+      watches: [
+        watch(present, (each) => [keyOf(each)]),
+        watch(autoscalers, measuredServices),
+        watch(guarded.deployments, (each) => guarded.servicesOf(each)),
+        watch(guarded.replicaSets, keysForReplicaSet),
+        watch(pods, keysForPod),
+      ],
+      async reconcile(service, key) {
+        const [spec, known] = [specFor(key), present.get(key)];
+        const { name = "", namespace } = service.metadata;
+        if (spec === undefined) return void (known && (await deleteObject(client, serviceTraffic, known)));
+        if (known === undefined) {
+          const ownerReferences = [newControllerRef(service, { apiVersion: "v1", kind: "Service" })];
+          const metadata = { name, namespace, ownerReferences };
+          await client
+            .create(serviceTraffic, { apiVersion: `${group}/${version}`, kind, metadata, spec })
+            .catch(unlessExists);
+          return undefined;
+        }
+        // No precondition: only this controller writes the spec, and the reports would conflict with it all the time.
+        const patch = [{ op: "replace", path: "/spec", value: spec }];
+        if (!semanticallyEqual(spec, known.spec))
+          await client.patch(serviceTraffic, { name, namespace }, patch, { type: "json" });
+        await removeSilentReports(known);
+        return Object.keys(known.status?.reports ?? {}).length > 0 ? { requeueAfterMs: cleanUpMs } : undefined;
+      },
+      stop: () => traffic.stop(),
+    };
+  },
+});
+
+/** Its event wakes the key again. */
+function unlessExists(error: unknown): void {
+  if (!isReason(error, "AlreadyExists")) throw error;
+}
+
+/** An autoscaler that its user has paused starts no pod, so requests would wait in vain. */
+const startsFromZero = ({ spec, status }: HorizontalPodAutoscaler): boolean =>
+  spec?.minReplicas === 0 && findCondition(status?.conditions, "ScalingActive")?.reason !== "ScalingDisabled";

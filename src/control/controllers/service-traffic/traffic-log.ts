@@ -1,0 +1,83 @@
+/** The reports of the proxies as they arrive, with times of this server's own monotonic clock. */
+import type { Informer, InformerChange } from "../../../api/client/index.ts";
+import {
+  keyOf,
+  noTraffic,
+  type ServiceTraffic,
+  sumOfTraffic,
+  type TrafficCounts,
+  type TrafficReport,
+  trafficReportMs,
+} from "../../../api/index.ts";
+import type { Cancel, Clock } from "../../../lib/base/index.ts";
+
+interface Arrival<T> {
+  readonly atMs: number;
+  readonly value: T;
+}
+
+interface ServiceLog {
+  /** By proxy. */
+  readonly latest: ReadonlyMap<string, Arrival<TrafficReport>>;
+  /** Of all proxies together, one entry for each period at most. */
+  readonly counts: readonly Arrival<TrafficCounts>[];
+}
+
+/** A proxy that has not reported for so long is dead. A living one removes its report when the traffic ends. */
+const silentMs = 10 * trafficReportMs;
+const keptMs = 10 * 60_000;
+
+export class TrafficLog {
+  readonly stop: Cancel;
+  readonly #clock: Clock;
+  readonly #services = new Map<string, ServiceLog>();
+
+  constructor(reports: Informer<ServiceTraffic>, clock: Clock) {
+    this.#clock = clock;
+    this.stop = reports.subscribe((change) => this.#onChange(change));
+  }
+
+  /** More than zero as long as a request runs or a connection is used. Undefined if the Service is not measured. */
+  requestsPerSecond(service: string): number | undefined {
+    const latest = this.#services.get(service)?.latest;
+    if (latest === undefined) return undefined;
+    const living = [...latest.values()].filter((each) => !this.#isSilent(each));
+    const rate = living.reduce((sum, { value }) => sum + (1000 * value.requests) / value.periodMs, 0);
+    return living.length === 0 ? 0 : Math.max(rate, 0.001);
+  }
+
+  /** What was reported since this time, at most in the last ten minutes. */
+  sum(services: readonly string[], sinceMs = Number.NEGATIVE_INFINITY): TrafficCounts {
+    const counts = services.flatMap((each) => this.#services.get(each)?.counts ?? []);
+    return counts.reduce((sum, { atMs, value }) => (atMs >= sinceMs ? sumOfTraffic(sum, value) : sum), noTraffic);
+  }
+
+  /** The proxies whose reports are left over. */
+  silentProxies(service: string): readonly string[] {
+    return [...(this.#services.get(service)?.latest ?? [])].flatMap(([name, each]) =>
+      this.#isSilent(each) ? name : [],
+    );
+  }
+
+  #isSilent({ atMs }: Arrival<unknown>): boolean {
+    return this.#clock.monotonicMs() - atMs > silentMs;
+  }
+
+  #onChange({ type, object }: InformerChange<ServiceTraffic>): void {
+    if (type === "deleted") return void this.#services.delete(keyOf(object));
+    const atMs = this.#clock.monotonicMs();
+    const known = this.#services.get(keyOf(object));
+    const counts = (known?.counts ?? []).filter((each) => atMs - each.atMs < keptMs);
+    const latest = new Map<string, Arrival<TrafficReport>>();
+    for (const [proxy, value] of Object.entries(object.status?.reports ?? {})) {
+      const before = known?.latest.get(proxy);
+      const isNew = before?.value.time !== value.time;
+      latest.set(proxy, isNew ? { atMs, value } : before);
+      if (!isNew) continue;
+      const last =
+        atMs - (counts.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < trafficReportMs / 2 ? counts.pop() : undefined;
+      counts.push({ atMs: last?.atMs ?? atMs, value: sumOfTraffic(last?.value ?? noTraffic, value) });
+    }
+    this.#services.set(keyOf(object), { latest, counts });
+  }
+}

@@ -1,0 +1,73 @@
+/** HorizontalPodAutoscalers with the real API server, and the other controllers. */
+import { expect, test } from "bun:test";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import { findCondition } from "../../../src/api/index.ts";
+import type { HorizontalPodAutoscalerSpec } from "../../../src/api/types/autoscaling.v2.ts";
+import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
+import { exposeWeb } from "./traffic.ts";
+
+const { deployments, horizontalPodAutoscalers } = resourceReferences;
+
+const object = {
+  describedObject: { apiVersion: "v1", kind: "Service", name: "web" },
+  metric: { name: "kubun-requests-per-second" },
+  target: { type: "AverageValue", averageValue: "100" },
+};
+
+function autoscale(cluster: TestCluster, name: string, spec: Partial<HorizontalPodAutoscalerSpec>) {
+  return cluster.client.create(horizontalPodAutoscalers, {
+    metadata: { name, namespace: "default" },
+    spec: {
+      scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
+      ...{ maxReplicas: 10, metrics: [{ type: "Object", object }] },
+      ...spec,
+    },
+  });
+}
+
+async function start() {
+  const cluster = await startCluster({ controllers: true });
+  playKubelet(cluster, { anyPod: true });
+  await cluster.client.create(deployments, newDeployment("web", 1));
+  const autoscalers = cluster.informers.informer(horizontalPodAutoscalers);
+  const hasReason = (name: string, type: string, reason: string) =>
+    cluster.until(
+      () => findCondition(autoscalers.get(`default/${name}`)?.status?.conditions, type)?.reason === reason,
+      autoscalers,
+    );
+  const hasReplicas = (count: number) =>
+    cluster.until(() => cluster.deployments.get("default/web")?.spec?.replicas === count);
+  return Object.assign(cluster, { hasReason, hasReplicas });
+}
+
+test("replicas follow the requests, to zero and back, also under a new leader", async () => {
+  await using cluster = await start();
+  const web = await exposeWeb(cluster);
+  await autoscale(cluster, "web", { minReplicas: 0, behavior: { scaleDown: { stabilizationWindowSeconds: 0 } } });
+  await cluster.hasReplicas(0);
+  await cluster.until(() => web.spec()?.holdRequests, web.informer);
+  await cluster.restartControllers();
+  await web.report({ requests: 250 });
+  await cluster.hasReplicas(3);
+  await cluster.hasReason("web", "ScaledToZero", "NotScaledToZero");
+  await web.report(null);
+  await cluster.hasReplicas(0);
+  await cluster.client.delete(horizontalPodAutoscalers, { name: "web", namespace: "default" });
+  await cluster.until(() => web.spec() === undefined, web.informer);
+});
+
+test("the range holds without any metric, and what is wrong is in the conditions", async () => {
+  await using cluster = await start();
+  await autoscale(cluster, "web", { minReplicas: 2 });
+  await cluster.hasReplicas(2);
+  await cluster.until(() => [...cluster.pods.list()].length === 2);
+  await cluster.restartControllers();
+  await cluster.hasReason("web", "ScalingActive", "FailedGetObjectMetric");
+  await autoscale(cluster, "rival", {});
+  await cluster.hasReason("rival", "ScalingActive", "AmbiguousSelector");
+  await autoscale(cluster, "node", { scaleTargetRef: { apiVersion: "v1", kind: "Node", name: "n1" } });
+  await cluster.hasReason("node", "AbleToScale", "FailedGetScale");
+  await expect(autoscale(cluster, "cpu", { minReplicas: 0, metrics: [] })).rejects.toThrow(
+    "at least one Object or External metric",
+  );
+});
