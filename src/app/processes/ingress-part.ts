@@ -1,5 +1,6 @@
 /** The process of the HTTP proxy for Ingresses. */
 import { createInformerSet, GatewayInformers, resourceReferences } from "../../api/client/index.ts";
+import { serviceTraffic } from "../../api/index.ts";
 import { sleep, type World } from "../../lib/base/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import { ClientLimits, ClientPool, type HttpServer, listenHttp, loadTlsContext } from "../../lib/http/index.ts";
@@ -11,7 +12,9 @@ import {
   type GatewayPort,
   HostCertificates,
   IngressProxy,
+  MeasuredServices,
 } from "../../node/ingress/index.ts";
+import { TrafficReporter } from "../../node/proxy/index.ts";
 import { portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
 import { dataPaths } from "../config/paths.ts";
@@ -45,7 +48,9 @@ export function ingressPart(): PartProgram<IngressMethods> {
 async function start({ config, proxy, node }: IngressSetup, parts: RunningParts): Promise<string> {
   const world = createSystemWorld({ level: config.logLevel });
   superviseProcess(world);
-  const informers = createInformerSet({ client: connectToApi(proxy, "ingress"), world });
+  const client = connectToApi(proxy, "ingress");
+  const informers = createInformerSet({ client, world });
+  const reporter = new TrafficReporter({ world, client, name: `${config.nodeName}/ingress` });
   const classes = informers.informer(resourceReferences.ingressClasses);
   const gateways = new GatewayInformers(informers);
   const certificates = new HostCertificates({ world, client: connectToApi(node, "ingress"), load: loadTlsContext });
@@ -66,7 +71,7 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
     listenHttp({
       ...{ hostname: config.bind, port: localPort, limits },
       ...(isSecure ? { tls: { ...tls, find: (name: string) => certificates.find(name, localPort) } } : {}),
-      onRequest: (client) => ingress.onRequest({ ...client, port, localPort }),
+      onRequest: (peer) => ingress.onRequest({ ...peer, port, localPort }),
     });
   const ports = new OpenPorts(world, { open, close: (server) => server.close(closeMsMax) });
   const ingress = new IngressProxy({
@@ -75,6 +80,7 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
     ...{ ports: [config.httpPort, config.httpsPort], userOfPort: (port) => portUser(config, port) },
+    measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
     onCertificates: (wanted) => certificates.follow(wanted),
     onPorts: (wanted) => ports.follow(wanted),
     onRecord: accessLog && ((record) => accessLog.add(record)),
@@ -92,6 +98,7 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
   parts.add("ingress", async () => {
     ingress.stop();
     await Promise.all([...servers.map((server) => server.close(closeMsMax)), ports.close(), metrics.stop()]);
+    reporter.stop();
     certificates.stop();
     informers.stop();
     upstream.close();

@@ -32,6 +32,9 @@ export function chooseForClient(endpoints: readonly Backend[], client: string): 
   return best;
 }
 
+/** From 0 to 1, always the same for one client. */
+export const fractionOf = (client: string): number => hash(client) / 2 ** 32;
+
 /** FNV-1a, with a last mixing step. */
 function hash(text: string): number {
   let value = 0x811c9dc5;

@@ -2,3 +2,4 @@ export { HostCertificates } from "./certificates.ts";
 export { type GatewayPort, IngressProxy, type IngressOptions } from "./ingress.ts";
 export { AccessLog } from "./access-log.ts";
 export { followTlsChallenge } from "./acme-answers.ts";
+export { MeasuredServices } from "./measured-services.ts";

@@ -14,13 +14,16 @@ import {
   RoutingSource,
   TooMuchWorkError,
 } from "../../api/routing/index.ts";
+import { keyOf as objectKeyOf } from "../../api/index.ts";
 import type { World } from "../../lib/base/index.ts";
 import type { BodyEvents, BodyWriter, Header, OnRequest, RequestHead, ServerStream } from "../../lib/http/index.ts";
-import { type Backend, endpointsOfPort, portOf, serviceNameLabel } from "../proxy/index.ts";
+import { type Backend, endpointsOfPort, portOf, serviceOf } from "../proxy/index.ts";
 import { answerChallenge } from "./acme-answers.ts";
-import { chooseEndpoint, chooseForClient } from "./choose-endpoint.ts";
+import { chooseEndpoint, chooseForClient, fractionOf } from "./choose-endpoint.ts";
 import { Exchange, type Upstream } from "./exchange.ts";
 import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
+import { HeldRequests } from "./held-requests.ts";
+import type { MeasuredServices } from "./measured-services.ts";
 import { IngressMetrics } from "./metrics.ts";
 import { startCopy, withCopies } from "./mirror.ts";
 import { type Answer, failure, notFound, redirectToTls, tooLarge } from "./own-answers.ts";
@@ -39,6 +42,8 @@ export interface IngressOptions extends RoutingInformers {
   readonly upstream: Upstream;
   /** The certificates that the routes need, by the port of the node. Called again when they change. */
   readonly onCertificates: (certificates: ReadonlyMap<number, readonly RouteCertificate[]>) => void;
+  /** Absent: no request is counted or held, and a canary gets no share of its own. */
+  readonly measured?: MeasuredServices;
   /** Called at the end of each request. */
   readonly onRecord?: ((record: RequestRecord) => void) | undefined;
 }
@@ -64,6 +69,8 @@ interface Found {
 }
 
 interface Endpoints {
+  /** `namespace/name` */
+  readonly service: string;
   readonly all: readonly Backend[];
   readonly hasAffinity: boolean;
   readonly isHttp2: boolean;
@@ -86,6 +93,7 @@ export class IngressProxy {
   readonly #options: IngressOptions;
   readonly #source: RoutingSource;
   readonly #recording: Recording;
+  readonly #held: HeldRequests;
   /** By port. */
   #tables: ReadonlyMap<number, RouteTable> = new Map();
   /** By Service and port. Emptied when a Service or a slice changes. */
@@ -101,26 +109,29 @@ export class IngressProxy {
   constructor(options: IngressOptions) {
     this.#options = options;
     this.#source = new RoutingSource(options);
+    this.#held = new HeldRequests(options.world.clock);
     const onRecord = (record: RequestRecord): void => {
+      if (record.measured !== undefined) options.measured?.end(record.measured, record);
       this.metrics.add(record);
       options.onRecord?.(record);
     };
     this.#recording = { clock: options.world.clock, onRecord };
-    options.endpointSlices.addIndex(serviceIndex, ({ metadata: { namespace, labels } }) => {
-      const name = labels?.[serviceNameLabel];
-      return name === undefined ? [] : [`${namespace}/${name}`];
-    });
+    options.endpointSlices.addIndex(serviceIndex, serviceOf);
   }
 
   /** Resolves when all routes and endpoints are known. */
   async start(): Promise<void> {
-    const { services, endpointSlices } = this.#options;
-    const forget = (): void => this.#endpoints.clear();
+    const { services, endpointSlices, measured } = this.#options;
+    const onChange = (keys: readonly string[]): void => {
+      this.#endpoints.clear();
+      for (const key of keys) this.#held.check(key);
+    };
     await Promise.all([this.#source.synced, endpointSlices.synced]);
     this.#unsubscribe = [
       this.#source.subscribe(() => this.#planSoon()),
-      services.subscribe(forget),
-      endpointSlices.subscribe(forget),
+      services.subscribe(({ object }) => onChange([objectKeyOf(object)])),
+      endpointSlices.subscribe(({ object }) => onChange(serviceOf(object))),
+      ...(measured ? [measured.traffic.subscribe(({ object }) => this.#held.check(objectKeyOf(object)))] : []),
     ];
     this.#plan();
   }
@@ -181,7 +192,7 @@ export class IngressProxy {
     if (bodyBytesMax !== undefined && announcedBytes(head) > bodyBytesMax) {
       return answer(stream, failure(head, 413, tooLarge(bodyBytesMax)));
     }
-    return this.#forward(client, found, head, stream);
+    return this.#dispatch(client, found, head, stream);
   }
 
   /** The route of the request, or what the proxy answers without one. */
@@ -202,12 +213,29 @@ export class IngressProxy {
     }
   }
 
-  #forward(client: Client, { route, path }: Found, received: RequestHead, stream: RecordedStream): BodyEvents {
-    const { world, upstream } = this.#options;
-    const { backends, filters, timeoutMs = responseMsMax, bodyBytesMax = Infinity } = route;
-    const backend = chooseBackend(backends, () => world.random.float());
+  /** Chooses the Service. The request waits if an autoscaler has yet to start its first pod. */
+  #dispatch(client: Client, found: Found, head: RequestHead, stream: RecordedStream): BodyEvents {
+    const { world, measured } = this.#options;
+    const backend = chooseBackend(found.route.backends, () => world.random.float());
     if (backend === undefined || backend.isInvalid)
-      return answer(stream, failure(received, 500, "The route has no valid backend."));
+      return answer(stream, failure(head, 500, "The route has no valid backend."));
+    const resume = (): BodyEvents => this.#forward(client, { ...found, backend }, head, stream);
+    const service = `${backend.namespace}/${backend.service}`;
+    if (!measured?.begin(service)) return resume();
+    stream.measured = service;
+    const isServable = (): boolean => this.#endpointsOf(backend).all.length > 0 || !measured.holdsRequests(service);
+    return (isServable() ? undefined : this.#held.hold({ service, isServable, resume })) ?? resume();
+  }
+
+  #forward(
+    client: Client,
+    to: Found & { readonly backend: Route["backends"][number] },
+    received: RequestHead,
+    stream: RecordedStream,
+  ): BodyEvents {
+    const { world, upstream } = this.#options;
+    const { route, path, backend } = to;
+    const { filters, timeoutMs = responseMsMax, bodyBytesMax = Infinity } = route;
     const changed = rewrite(forwarded(received, client), path, route);
     const common = { ...changed, headers: changeHeaders(changed.headers, filters?.requestHeaders) };
     const head = { ...common, headers: changeHeaders(common.headers, backend.requestHeaders) };
@@ -246,13 +274,15 @@ export class IngressProxy {
 
   /** `tried`: endpoints that have not accepted the request. */
   #choose(backend: RouteBackend, client: Client, tried: readonly Backend[]): Backend | undefined {
-    const { world } = this.#options;
-    const { all, hasAffinity } = this.#endpointsOf(backend);
+    const { world, measured } = this.#options;
+    const { service, all, hasAffinity } = this.#endpointsOf(backend);
     const nowMs = world.clock.monotonicMs();
     const isSuspect = (each: Backend): boolean => (this.#suspects.get(keyOf(each)) ?? 0) > nowMs;
     const others = tried.length === 0 ? all : all.filter((each) => !tried.includes(each));
     const sound = this.#suspects.size === 0 ? others : others.filter((each) => !isSuspect(each));
-    const candidates = sound.length > 0 ? sound : others;
+    const usable = sound.length > 0 ? sound : others;
+    const draw = (): number => (hasAffinity ? fractionOf(client.address) : world.random.float());
+    const candidates = measured?.ofOneVersion(service, usable, draw) ?? usable;
     if (hasAffinity) return chooseForClient(candidates, client.address);
     const load = (each: Backend): number => this.#load.get(keyOf(each)) ?? 0;
     return chooseEndpoint(candidates, { load, random: () => world.random.float() });
@@ -266,6 +296,7 @@ export class IngressProxy {
     const service = services.get(`${namespace}/${name}`);
     const slices = endpointSlices.byIndex(serviceIndex, `${namespace}/${name}`);
     const endpoints: Endpoints = {
+      service: `${namespace}/${name}`,
       all: service === undefined ? [] : endpointsOfPort(service, slices, port, nodeName),
       isHttp2: isHttp2 || http2Protocols.has(portOf(service, port)?.appProtocol ?? ""),
       hasAffinity: service?.spec?.sessionAffinity === "ClientIP",

@@ -9,6 +9,8 @@ export interface RequestRecord {
   readonly clientAddress: string;
   /** Of the route, e.g. `Ingress shop/web`. Undefined: no route matches. */
   readonly owner: string | undefined;
+  /** `namespace/name` of the Service, if its requests are measured. */
+  readonly measured?: string | undefined;
   /** The last one that was tried. */
   readonly endpoint: Backend | undefined;
   /** 499, as with nginx: the client has gone before the response began. */
@@ -31,6 +33,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
   readonly head: RequestHead;
   readonly clientAddress: string;
   owner: string | undefined;
+  measured: string | undefined;
   endpoint: Backend | undefined;
   status = 499;
   receivedBytes = 0;

@@ -1,4 +1,5 @@
 export type { Dataplane } from "./dataplane.ts";
-export { type Backend, endpointsOfPort, portOf, serviceNameLabel } from "./plan.ts";
-export { createProxy } from "./proxy.ts";
+export { type Backend, endpointsOfPort, portOf } from "./plan.ts";
+export { createProxy, serviceOf } from "./proxy.ts";
 export type { Proxy, ProxyOptions, ProxyStats } from "./proxy.ts";
+export { TrafficReporter } from "./traffic-reporter.ts";

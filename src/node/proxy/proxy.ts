@@ -201,7 +201,7 @@ const addressesOf = ({ status }: Node): string[] => (status?.addresses ?? []).ma
 /**
  * `namespace/name` of the Service that the slice belongs to; empty for a slice without one. Also the index function.
  */
-function serviceOf(slice: EndpointSlice): readonly string[] {
+export function serviceOf(slice: EndpointSlice): readonly string[] {
   const name = slice.metadata.labels?.[serviceNameLabel];
   return name === undefined ? [] : [`${slice.metadata.namespace}/${name}`];
 }

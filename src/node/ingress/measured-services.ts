@@ -1,0 +1,53 @@
+/** What the proxy does for Services with a ServiceTraffic: it counts their requests, and gives a canary its share. */
+import type { Informer } from "../../api/client/index.ts";
+import type { ServiceTraffic, ServiceTrafficSpec } from "../../api/index.ts";
+import type { Backend, TrafficReporter } from "../proxy/index.ts";
+import type { RequestRecord } from "./recorded-stream.ts";
+
+type NewPods = NonNullable<ServiceTrafficSpec["newPods"]>;
+
+export class MeasuredServices {
+  readonly traffic: Informer<ServiceTraffic>;
+  readonly #reporter: TrafficReporter;
+  readonly #addresses = new WeakMap<NewPods, ReadonlySet<string>>();
+
+  constructor(traffic: Informer<ServiceTraffic>, reporter: TrafficReporter) {
+    this.traffic = traffic;
+    this.#reporter = reporter;
+  }
+
+  /** False if the Service is not measured. Otherwise `end` must follow. */
+  begin(service: string): boolean {
+    if (this.traffic.get(service) === undefined) return false;
+    this.#reporter.count(service, { requests: 1 });
+    this.#reporter.changeRunning(service, 1);
+    return true;
+  }
+
+  end(service: string, { endpoint, status }: RequestRecord): void {
+    this.#reporter.changeRunning(service, -1);
+    if (endpoint === undefined) return;
+    const errors = Number(status >= 500);
+    const newPods = this.traffic.get(service)?.spec.newPods;
+    const isNew = newPods !== undefined && this.#addressesOf(newPods).has(endpoint.address);
+    this.#reporter.count(service, { responses: 1, errors, ...(isNew && { newResponses: 1, newErrors: errors }) });
+  }
+
+  holdsRequests(service: string): boolean {
+    return this.traffic.get(service)?.spec.holdRequests === true;
+  }
+
+  /** The endpoints of the version that gets this request. `draw` gives a number from 0 to 1. */
+  ofOneVersion(service: string, endpoints: readonly Backend[], draw: () => number): readonly Backend[] {
+    const newPods = this.traffic.get(service)?.spec.newPods;
+    if (newPods?.percent === undefined) return endpoints;
+    const [addresses, wantsNew] = [this.#addressesOf(newPods), 100 * draw() < newPods.percent];
+    const chosen = endpoints.filter(({ address }) => addresses.has(address) === wantsNew);
+    return chosen.length > 0 ? chosen : endpoints;
+  }
+
+  #addressesOf(newPods: NewPods): ReadonlySet<string> {
+    if (!this.#addresses.has(newPods)) this.#addresses.set(newPods, new Set(newPods.addresses));
+    return this.#addresses.get(newPods)!;
+  }
+}

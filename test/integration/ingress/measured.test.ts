@@ -1,0 +1,107 @@
+/** The HTTP proxy for Services with a ServiceTraffic: held requests, the share of a canary, and the reports. */
+import { expect, test } from "bun:test";
+import type { Client } from "../../../src/api/client/index.ts";
+import {
+  noTraffic,
+  type ServiceTraffic,
+  type ServiceTrafficSpec,
+  sumOfTraffic,
+  type TrafficReport,
+} from "../../../src/api/index.ts";
+import type { Service } from "../../../src/api/types/core.v1.ts";
+import type { EndpointSlice } from "../../../src/api/types/discovery.v1.ts";
+import type { Ingress, IngressClass } from "../../../src/api/types/networking.v1.ts";
+import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
+import { ClientPool, listenHttp } from "../../../src/lib/http/index.ts";
+import { IngressProxy, MeasuredServices } from "../../../src/node/ingress/index.ts";
+import { TrafficReporter } from "../../../src/node/proxy/index.ts";
+import { MemoryInformer } from "../../netns/memory-informer.ts";
+import { until } from "../../support/eventually.ts";
+
+const metadata = { namespace: "default", name: "web" };
+
+/** The pod at 127.0.0.1 echoes the body, and the one at 127.0.0.2 fails. */
+async function start(spec: ServiceTrafficSpec) {
+  const world = createFakeWorld();
+  const reports: (TrafficReport | null)[] = [];
+  const patch = async (_resource: unknown, _name: unknown, body: Required<ServiceTraffic>) =>
+    void reports.push(body.status.reports!["n1/ingress"]!);
+  const reporter = new TrafficReporter({ world, client: { patch } as unknown as Client, name: "n1/ingress" });
+  const traffic = new MemoryInformer<ServiceTraffic>().put({ metadata, spec });
+  const endpointSlices = new MemoryInformer<EndpointSlice>();
+  const good = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: async (request) => new Response(await request.bytes()),
+  });
+  const bad = Bun.serve({ hostname: "127.0.0.2", port: 0, fetch: () => new Response("", { status: 500 }) });
+  const defaultBackend = { service: { name: "web", port: { number: 80 } } };
+  const upstream = new ClientPool();
+  const ingress = new IngressProxy({
+    ...{ world, upstream, endpointSlices, nodeName: "n1", measured: new MeasuredServices(traffic, reporter) },
+    ingresses: new MemoryInformer<Ingress>().put({ metadata, spec: { ingressClassName: "kubun", defaultBackend } }),
+    classes: new MemoryInformer<IngressClass>().put({
+      metadata: { name: "kubun" },
+      spec: { controller: "kubun.dev/ingress" },
+    }),
+    services: new MemoryInformer<Service>().put({ metadata, spec: { ports: [{ port: 80 }] } }),
+    ...{ ports: [80], userOfPort: () => undefined, onPorts: () => undefined, onCertificates: () => undefined },
+  });
+  await ingress.start();
+  const front = listenHttp({
+    hostname: "127.0.0.1",
+    port: 0,
+    onRequest: (client) => ingress.onRequest({ ...client, port: 80 }),
+  });
+  return {
+    ...{ world, reports, traffic, good, bad },
+    post: (body: string | Uint8Array = "") => fetch(`http://127.0.0.1:${front.port}/`, { method: "POST", body }),
+    /** Resolves when the proxy has reported a request. */
+    isReported: () => until(() => world.advance(0).then(() => reports.length > 0)),
+    addEndpoint({ hostname = "", port = 0 }: typeof good) {
+      endpointSlices.put({
+        metadata: { ...metadata, name: hostname, labels: { "kubernetes.io/service-name": "web" } },
+        ...{ addressType: "IPv4", endpoints: [{ addresses: [hostname] }], ports: [{ name: "", port }] },
+      });
+    },
+    async [Symbol.asyncDispose]() {
+      await Promise.all([front.close(0), good.stop(true), bad.stop(true)]);
+      ingress.stop();
+      upstream.close();
+    },
+  };
+}
+
+test("a request waits with its body for the first pod, and is reported at once and as long as it waits", async () => {
+  await using proxy = await start({ holdRequests: true });
+  const body = new Uint8Array(3_000_000).map((_, at) => at * 31);
+  const response = proxy.post(body);
+  await proxy.isReported();
+  await proxy.world.advance(4_000);
+  expect(proxy.reports.map((each) => each?.requests)).toEqual([1, 0, 0]);
+  proxy.addEndpoint(proxy.good);
+  expect(Bun.hash(await (await response).bytes())).toBe(Bun.hash(body));
+  await proxy.world.advance(10_000);
+  expect(proxy.reports.slice(3)).toMatchObject([{ responses: 1, errors: 0 }, null]);
+});
+
+test.each(["the time is over", "the autoscaler is gone"])("a waiting request is refused when %s", async (why) => {
+  await using proxy = await start({ holdRequests: true });
+  const response = proxy.post();
+  await proxy.isReported();
+  if (why === "the time is over") await proxy.world.advance(120_000);
+  else proxy.traffic.delete({ metadata, spec: {} });
+  expect((await response).status).toBe(503);
+});
+
+test("a canary gets its share, however many pods it has, and its errors are counted apart", async () => {
+  await using proxy = await start({ newPods: { addresses: ["127.0.0.2"], percent: 10 } });
+  for (const each of [proxy.good, proxy.bad]) proxy.addEndpoint(each);
+  let failed = 0;
+  for (let count = 0; count < 300; count++) failed += Number(!(await proxy.post()).ok);
+  expect(failed).toBeWithin(15, 50);
+  await proxy.world.advance(10_000);
+  expect(proxy.reports.reduce((sum, each) => sumOfTraffic(sum, each ?? {}), noTraffic)).toEqual({
+    ...{ requests: 300, responses: 300, errors: failed, newResponses: failed, newErrors: failed },
+  });
+});
