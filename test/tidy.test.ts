@@ -40,6 +40,7 @@ const layers: Record<string, readonly string[]> = {
 
   "control/controllers": ["api/client", "api/crd", "api/policies", "api/routing", "api", "lib/acme", "lib/base"],
   "control/scheduler": ["api/client", "api/cel", "api", "lib/base"],
+  "control/autoscaler": ["control/scheduler", "api/client", "api", "lib/netlink", "lib/base"],
 
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": ["node/network", "lib/grpc", "lib/spdy", "lib/linux", "lib/netlink", "lib/base"],
@@ -83,6 +84,7 @@ const layers: Record<string, readonly string[]> = {
     "lab/sim",
     "lab/chaos",
     "lab/bench",
+    "control/autoscaler",
     "control/scheduler",
     "node/runtime",
     "api/client",

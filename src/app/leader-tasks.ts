@@ -2,6 +2,8 @@
  * The leader tasks: what only the leader of the servers runs. They start in this order when this server becomes the
  * leader, and stop in the opposite order when another server takes over.
  */
+import { createProviders } from "../control/autoscaler/edge/index.ts";
+import { NodeAutoscaler } from "../control/autoscaler/index.ts";
 import { kubeletServingSigner, type LoadBalancerOptions, startControllers } from "../control/controllers/index.ts";
 import { startScheduler } from "../control/scheduler/index.ts";
 import { followClockSteps, ipv4Cidr } from "../lib/base/index.ts";
@@ -17,6 +19,7 @@ import { component, controllerUser, localClient, nodeState } from "./identities.
 import { removeWorkersOfDeletedNodes } from "./membership/deleted-nodes.ts";
 import { refuseNamesOfApi } from "./membership/kubelet-names.ts";
 import { callExtender } from "./parts/extender-call.ts";
+import { agentCommand } from "./parts/runtime.ts";
 import { tryConnect } from "./parts/try-connect.ts";
 import { RunningParts } from "./running-parts.ts";
 import type { ServerContext } from "./server.ts";
@@ -44,6 +47,7 @@ const leaderTasks: readonly LeaderTask[] = [
   { name: "warnings about certificates", start: warnAboutCertificates },
   { name: "controllers", disabledBy: "controllers", start: runControllers },
   { name: "scheduler", disabledBy: "scheduler", start: runScheduler },
+  { name: "node autoscaler", disabledBy: "controllers", start: runNodeAutoscaler },
   { name: "availability of APIServices", start: ({ apiServer, leaderKey }) => apiServer.keepApiServices(leaderKey) },
   { name: "scheduled backups", start: ({ backups }) => backups.schedule()?.stop },
 ];
@@ -177,4 +181,12 @@ function runScheduler({ world, config, apiServer, leaderKey }: LeaderContext): S
   const client = localClient(apiServer, { user, part: "kube-scheduler", leaderKey });
   const scheduler = startScheduler({ world, client, options: config.scheduler, callExtender });
   return () => scheduler.stop();
+}
+
+function runNodeAutoscaler({ world, config, paths, addresses, apiServer, leaderKey }: LeaderContext): Stop {
+  const client = localClient(apiServer, { user: component("system:node-autoscaler"), part: "agent", leaderKey });
+  const server = `${addresses.advertise}:${config.apiPort}`;
+  const provider = createProviders({ folder: paths.providers, server, agentCommand: agentCommand() });
+  const autoscaler = new NodeAutoscaler({ world, client, provider, profiles: config.scheduler?.profiles });
+  return () => autoscaler.stop();
 }

@@ -18,6 +18,8 @@ export interface DataPaths {
   readonly dns: string;
   readonly backups: string;
   readonly history: string;
+  /** Programs and keys for the providers of NodePools, and the data of local machines. */
+  readonly providers: string;
   /** Of servers, unless `--audit-log-path` names another file. */
   readonly auditLog: string;
   /** For the processes of this node, see processes/api-access.ts. */
@@ -47,6 +49,7 @@ export function dataPaths(root: string): DataPaths {
     dns: join(root, "dns"),
     backups: join(root, "backups"),
     history: join(root, "history"),
+    providers: join(root, "providers"),
     auditLog: join(root, "audit", "audit.log"),
     apiSocket: join(root, "api.sock"),
     ingressSocket: join(root, "http.sock"),

@@ -1,6 +1,7 @@
 /** `agent reset`: removes what a stopped node made on its machine: containers, mounts, devices, rules, and its data. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { removeLocalMachines } from "../../control/autoscaler/edge/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import { unmountTree } from "../../lib/linux/edge/index.ts";
 import { destroyDns } from "../../node/dns/edge/index.ts";
@@ -10,7 +11,7 @@ import { createDataplane } from "../../node/proxy/edge/index.ts";
 import { resolveConfig, type RuntimeName } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isWorkerKey } from "../membership/worker-certificates.ts";
-import { createNetwork, firstNodeCidr } from "../parts/runtime.ts";
+import { agentCommand, createNetwork, firstNodeCidr } from "../parts/runtime.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/paths.ts";
 import { claimDataplane } from "../preflight/dataplane-claim.ts";
@@ -80,6 +81,7 @@ export async function undoFirstStart(dataDirectory: string, made: string | undef
 
 async function removeTraces(paths: DataPaths, node: NodeFile, onStep: (what: string) => void): Promise<void> {
   onStep("containers");
+  await removeLocalMachines({ folder: paths.providers, agentCommand: agentCommand() });
   await destroyContainers(node.runtime as RuntimeName, paths);
   if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
   // Volumes in memory are mounts.

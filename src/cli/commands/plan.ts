@@ -23,15 +23,21 @@ import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
+import { planScale } from "./plan-scale.ts";
 
 export interface PlanOptions extends ConnectionOptions {
   readonly filename?: readonly string[];
   readonly recursive?: boolean;
+  readonly scale?: boolean;
   readonly output?: "table" | "json" | "yaml";
 }
 
 export async function plan(io: Io, words: readonly string[], options: PlanOptions): Promise<void> {
   const { filename = [] } = options;
+  if (options.scale) {
+    if (filename.length + words.length > 0) throw new UsageError("--scale takes neither a pod nor manifests");
+    return planScale(io, await openSession(io, options), options.output);
+  }
   if (filename.length > 0 === words.length > 0) {
     throw new UsageError("name a pod such as pod/web-1, or manifests with -f");
   }

@@ -12,5 +12,7 @@ export {
   type PlannedPods,
   type PodExplanation,
 } from "./explain/explain.ts";
-export { takeSnapshot } from "./explain/take-snapshot.ts";
+export type { Profile } from "./configuration/profile.ts";
+export { followSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
+export { WhatIf } from "./explain/what-if.ts";
 export { withStorage } from "./explain/planned-storage.ts";

@@ -1,11 +1,11 @@
 /** Lists everything that decisions depend on, once. */
 import type { World } from "../../../lib/base/index.ts";
-import { createInformerSet, resourceReferences, type Client } from "../../../api/client/index.ts";
+import { createInformerSet, resourceReferences, type Client, type InformerSet } from "../../../api/client/index.ts";
 import { ClusterState } from "../state/cluster-state.ts";
 import { DeviceState } from "../devices/device-state.ts";
 import { followListers } from "../state/listers.ts";
 import { plugins } from "../plugins/index.ts";
-import type { Snapshot } from "../plugins/plugin.ts";
+import type { Listers, Snapshot } from "../plugins/plugin.ts";
 import { defaultProfile, type Profile } from "../configuration/profile.ts";
 import { VolumeBinder } from "../storage/volume-binder.ts";
 
@@ -16,14 +16,7 @@ export async function takeSnapshot(options: {
 }): Promise<Snapshot> {
   const { client, world, profile = defaultProfile } = options;
   const informers = createInformerSet({ client, world });
-  const nodes = informers.informer(resourceReferences.nodes);
-  const pods = informers.informer(resourceReferences.pods, {
-    fieldSelector: "status.phase!=Succeeded,status.phase!=Failed",
-  });
-  const nothing = () => undefined;
-  const listers = followListers(informers, { onLabels: nothing, onBudgets: nothing });
-  const storage = new VolumeBinder({ client, world, informers, onChange: nothing }).lister;
-  const devices = new DeviceState(informers, { onDevices: nothing, onClaim: nothing }).lister;
+  const { nodes, pods, listers } = followSnapshot(informers, { client, world });
   await informers.synced();
   informers.stop();
   const cluster = new ClusterState();
@@ -32,5 +25,22 @@ export async function takeSnapshot(options: {
     if (pod.spec?.nodeName) cluster.putPod(pod);
     else if (pod.status?.nominatedNodeName) cluster.nominate(cluster.podInfo(pod), pod.status.nominatedNodeName);
   }
-  return { ...listers, storage, devices, cluster, plugins, profile };
+  return { ...listers, cluster, plugins, profile };
+}
+
+/** Adds the informers for everything that decisions depend on. `pods` has those that have not finished. */
+export function followSnapshot(
+  informers: InformerSet,
+  { client, world }: { readonly client: Client; readonly world: World },
+) {
+  const nodes = informers.informer(resourceReferences.nodes);
+  const pods = informers.informer(resourceReferences.pods, {
+    fieldSelector: "status.phase!=Succeeded,status.phase!=Failed",
+  });
+  const nothing = () => undefined;
+  const others = followListers(informers, { onLabels: nothing, onBudgets: nothing });
+  const storage = new VolumeBinder({ client, world, informers, onChange: nothing }).lister;
+  const devices = new DeviceState(informers, { onDevices: nothing, onClaim: nothing }).lister;
+  const listers: Listers = { ...others, storage, devices };
+  return { nodes, pods, listers };
 }

@@ -1,0 +1,182 @@
+/**
+ * Carries out the plans for NodePools. The status of a pool is written first, and everything else follows from it: Nodes,
+ * evictions and calls of providers. So a new leader goes on where the last one ended, and no machine is forgotten.
+ */
+import {
+  createEventRecorder,
+  createInformer,
+  createWorkQueue,
+  type EventRecorder,
+  resourceReferences,
+  type RunningInformer,
+  type WorkQueue,
+} from "../../api/client/index.ts";
+import { isReason, type NodePool, nodePools, semanticallyEqual } from "../../api/index.ts";
+import type { Pod } from "../../api/types/core.v1.ts";
+import { equalJson } from "../../lib/base/index.ts";
+import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
+import { type Change, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
+import { isUnschedulable, nodeFor, planScaling, type ScalingPlan, statusAfter } from "./plan.ts";
+import { type Provider, ProviderCalls } from "./provider.ts";
+
+export interface AutoscalerOptions extends ClusterViewOptions {
+  readonly provider: Provider;
+}
+
+const { nodes: nodeResource, pods: podResource } = resourceReferences;
+/** Keeps a deleted pool until its machines are gone. */
+const finalizer = "kubun.dev/machines";
+const periodMs = 10_000;
+/** The pods of one scale-up arrive one after the other. They share one plan. */
+const settleMs = 500;
+/** So many pods of one plan get an Event. */
+const podEventsMax = 20;
+
+export class NodeAutoscaler {
+  readonly #options: AutoscalerOptions;
+  readonly #pools: RunningInformer<NodePool>;
+  readonly #queue: WorkQueue;
+  readonly #calls: ProviderCalls;
+  readonly #recorder: EventRecorder;
+  /** Only while the cluster has pools. */
+  #view: ClusterView | undefined;
+  readonly #stopped = Promise.withResolvers<void>();
+
+  constructor(options: AutoscalerOptions) {
+    const { client, world, provider } = options;
+    this.#options = options;
+    this.#recorder = createEventRecorder({ client, world, component: "node-autoscaler" });
+    this.#queue = createWorkQueue({ world, name: "node-autoscaler", reconcile: () => this.#reconcile() });
+    this.#calls = new ProviderCalls({
+      ...{ client, world, provider },
+      onEnd: ({ pool, machine }, { verb, error }) => {
+        const message = `${machine.name} is not deleted yet: ${error}`;
+        if (verb === "delete" && error)
+          this.#recorder.event(pool, { type: "Warning", reason: "DeleteFailed", message });
+        this.#planSoon();
+      },
+    });
+    this.#pools = createInformer({ client, world, resource: nodePools });
+    this.#pools.subscribe(() => this.#planSoon());
+    this.#pools.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.resolve();
+    this.#pools.stop();
+    await this.#queue.stop();
+    this.#calls.stop();
+    this.#view?.informers.stop();
+    this.#recorder.stop();
+  }
+
+  #planSoon(): void {
+    this.#queue.addAfter("pools", settleMs);
+  }
+
+  async #reconcile() {
+    // Not from the informer: a plan from an old status would add the same nodes again.
+    const { items } = await this.#options.client.list(nodePools);
+    if (items.length === 0) {
+      this.#view?.informers.stop();
+      return (this.#view = undefined);
+    }
+    const view = (this.#view ??= this.#openView());
+    const isSynced = await Promise.race([view.informers.synced().then(() => true), this.#stopped.promise]);
+    if (!isSynced) return undefined;
+    const facts = view.facts(await Promise.all(items.map((pool) => this.#keepFinalizer(pool))), this.#calls.outcomes);
+    const plan = planScaling(facts);
+    const pools: NodePool[] = [];
+    for (const pool of facts.pools) pools.push(await this.#writeStatus(pool, plan, facts));
+    this.#calls.follow(membersOf(pools), (name) => facts.nodes.has(name));
+    await this.#updateNodes(pools, facts);
+    for (const pod of plan.evictions) await this.#evict(pod);
+    const message = `No pool can add a node for this pod. ${plan.obstacles.join("; ")}`;
+    for (const pod of plan.unhelped.slice(0, podEventsMax)) this.#tellPod(pod, "NotTriggerScaleUp", message);
+    return { requeueAfterMs: periodMs };
+  }
+
+  #openView(): ClusterView {
+    const view = new ClusterView(this.#options);
+    view.pods.subscribe((change) => {
+      const isNew = isUnschedulable(change.object) && (change.type !== "updated" || !isUnschedulable(change.old));
+      const hasLeft =
+        change.type === "deleted" && view.nodes.get(change.object.spec?.nodeName ?? "")?.spec?.unschedulable;
+      if (isNew || hasLeft) this.#planSoon();
+    });
+    view.nodes.subscribe((change) => {
+      if (change.type !== "updated" || !equalJson(change.old.spec, change.object.spec)) this.#planSoon();
+    });
+    return view;
+  }
+
+  async #keepFinalizer(pool: NodePool): Promise<NodePool> {
+    const { finalizers = [], deletionTimestamp } = pool.metadata;
+    const isWanted = !deletionTimestamp || machinesOf(pool).length > 0;
+    if (isWanted === finalizers.includes(finalizer)) return pool;
+    const next = isWanted ? [...finalizers, finalizer] : finalizers.filter((each) => each !== finalizer);
+    const saved = await this.#options.client.update(nodePools, {
+      ...pool,
+      metadata: { ...pool.metadata, finalizers: next },
+    });
+    return isWanted ? saved : pool;
+  }
+
+  async #writeStatus(pool: NodePool, plan: ScalingPlan, facts: ScalingFacts): Promise<NodePool> {
+    const { client } = this.#options;
+    const changes = plan.changes.filter((each) => each.pool === pool.metadata.name);
+    const status = statusAfter(pool, changes, facts);
+    if (semanticallyEqual(status, pool.status)) return pool;
+    // Without its Node, a machine that the provider has not really deleted has no access any more.
+    for (const { machine, to } of changes) {
+      if (to === "Gone") await client.delete(nodeResource, { name: machine.name }).catch(ignoring("NotFound"));
+    }
+    const saved = await client.update(nodePools, { ...pool, status }, { subresource: "status" });
+    for (const change of changes) this.#report(saved, change);
+    return saved;
+  }
+
+  #report(pool: NodePool, { machine, to, why, isFailure, pods = [] }: Change): void {
+    const message = `${machine.name}: ${why}`;
+    this.#recorder.event(pool, {
+      type: isFailure ? "Warning" : "Normal",
+      reason: isFailure ? "StartFailed" : to,
+      message,
+    });
+    const added = `The pool ${pool.metadata.name} adds the node ${machine.name}`;
+    for (const pod of pods.slice(0, podEventsMax)) this.#tellPod(pod, "TriggeredScaleUp", added);
+  }
+
+  #tellPod(pod: Pod, reason: string, message: string): void {
+    this.#recorder.event({ ...pod, apiVersion: "v1", kind: "Pod" }, { type: "Normal", reason, message });
+  }
+
+  async #updateNodes(pools: readonly NodePool[], { nodes }: ScalingFacts): Promise<void> {
+    for (const { pool, machine } of membersOf(pools)) {
+      const node = nodes.get(machine.name);
+      const wanted = node && nodeFor(pool, machine, node);
+      if (wanted === undefined || semanticallyEqual(wanted, node)) continue;
+      await this.#options.client.update(nodeResource, wanted).catch(ignoring("Conflict", "NotFound"));
+    }
+  }
+
+  /** A refusal, mostly by a disruption budget, is no error. The next plan asks again. */
+  async #evict({ metadata: { name = "", namespace, uid } }: Pod): Promise<void> {
+    const { client, world } = this.#options;
+    const eviction = {
+      apiVersion: "policy/v1",
+      kind: "Eviction",
+      metadata: { name },
+      deleteOptions: { preconditions: { uid } },
+    };
+    await client
+      .createSubresource(podResource, { name, namespace }, "eviction", eviction)
+      .catch((error: unknown) => world.log.debug("an eviction was refused", { pod: `${namespace}/${name}`, error }));
+  }
+}
+
+const ignoring =
+  (...reasons: Parameters<typeof isReason>[1][]) =>
+  (error: unknown): void => {
+    if (!isReason(error, ...reasons)) throw error;
+  };

@@ -1,0 +1,63 @@
+/** Follows everything that a plan depends on. */
+import {
+  type Client,
+  createInformerSet,
+  type Informer,
+  type InformerSet,
+  resourceReferences,
+} from "../../api/client/index.ts";
+import type { NodePool } from "../../api/index.ts";
+import type { DaemonSet } from "../../api/types/apps.v1.ts";
+import type { Node, PersistentVolume, Pod } from "../../api/types/core.v1.ts";
+import type { World } from "../../lib/base/index.ts";
+import { followSnapshot, type Profile, WhatIf } from "../scheduler/index.ts";
+import type { ScalingFacts } from "./facts.ts";
+
+export interface ClusterViewOptions {
+  readonly client: Client;
+  readonly world: World;
+  /** Of the scheduler. */
+  readonly profiles?: readonly Profile[] | undefined;
+}
+
+const suffixAlphabet = "bcdfghjklmnpqrstvwxz2456789";
+
+export class ClusterView {
+  readonly informers: InformerSet;
+  readonly nodes: Informer<Node>;
+  readonly pods: Informer<Pod>;
+  readonly #options: ClusterViewOptions;
+  readonly #listers: ReturnType<typeof followSnapshot>["listers"];
+  readonly #daemonSets: Informer<DaemonSet>;
+  readonly #volumes: Informer<PersistentVolume>;
+
+  constructor(options: ClusterViewOptions) {
+    this.#options = options;
+    this.informers = createInformerSet(options);
+    ({ nodes: this.nodes, pods: this.pods, listers: this.#listers } = followSnapshot(this.informers, options));
+    this.#daemonSets = this.informers.informer(resourceReferences.daemonSets);
+    this.#volumes = this.informers.informer(resourceReferences.persistentVolumes);
+  }
+
+  facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): ScalingFacts {
+    const { world, profiles } = this.#options;
+    const [nodes, pods] = [[...this.nodes.list()], [...this.pods.list()]];
+    return {
+      ...{ pools, outcomes, nowMs: world.clock.now(), budgetsOf: this.#listers.budgets },
+      nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
+      pending: pods.filter(({ spec }) => !spec?.nodeName),
+      daemonSets: [...this.#daemonSets.list()],
+      nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),
+      whatIf: new WhatIf({ listers: this.#listers, nodes, pods, profiles }),
+      newSuffix: () =>
+        Array.from(world.random.bytes(6), (byte) => suffixAlphabet[byte % suffixAlphabet.length]).join(""),
+    };
+  }
+}
+
+/** Drivers of local volumes have labels of their own, but the value is always the name of the node. */
+function namesInAffinity({ spec }: PersistentVolume): readonly string[] {
+  return (spec?.nodeAffinity?.required?.nodeSelectorTerms ?? [])
+    .flatMap(({ matchExpressions = [], matchFields = [] }) => [...matchExpressions, ...matchFields])
+    .flatMap(({ operator, values = [] }) => (operator === "In" ? values : []));
+}

@@ -1,0 +1,77 @@
+/** How a new machine joins the cluster, and how providers run programs. */
+import type { Member } from "../facts.ts";
+
+export interface ProviderSettings {
+  /** `<data-dir>/providers`: programs, keys and tokens that pools name, and the data of local machines. */
+  readonly folder: string;
+  /** `host:port` of an API server. */
+  readonly server: string;
+  /** Runs this binary. */
+  readonly agentCommand: readonly string[];
+}
+
+/** The arguments of `agent`, without the token. None has a space or a character that a shell would interpret. */
+export function joinArguments({ server }: ProviderSettings, { pool, machine }: Member): readonly string[] {
+  const taints = (pool.spec.taints ?? []).flatMap(({ key, value = "", effect }) => [
+    "--taint",
+    `${key}=${value}:${effect}`,
+  ]);
+  return ["join", server, "--role", "worker", "--node-name", machine.name, ...taints];
+}
+
+export const quote = (words: readonly string[]): string =>
+  words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" ");
+
+/** An agent in the background of a machine. `agent` is the command, `folder` gets its data, its log and its process id. */
+export interface BackgroundAgent {
+  readonly agent: readonly string[];
+  readonly folder: string;
+}
+
+/** Shell commands. They fail with the end of the agent's log if it ends within two seconds. */
+export function startScript({ agent, folder }: BackgroundAgent, join: readonly string[], token: string): string {
+  return `
+    mkdir -p -m 700 ${quote([folder])} && cd ${quote([folder])}
+    if ! { ${isRunning}; }; then
+      KUBUN_TOKEN=${quote([token])} setsid sh -c 'echo $$ >pid; exec "$@"' sh ${quote([...agent, ...join])} --data-dir "$PWD/data" >log 2>&1 </dev/null &
+      sleep 2
+      ${isRunning} || { tail -n 3 log >&2; exit 1; }
+    fi`;
+}
+
+/** Shell commands. They end the agent and its containers, and remove its files. */
+export function stopScript({ agent, folder }: BackgroundAgent): string {
+  return `
+    if cd ${quote([folder])} 2>/dev/null; then
+      while ${isRunning}; do kill "$(cat pid)" || true; sleep 0.2; done
+      [ ! -e data/node.json ] || ${quote(agent)} reset --yes --data-dir "$PWD/data"
+      cd / && rm -rf --one-file-system ${quote([folder])}
+    fi`;
+}
+
+/** After a reboot, another process may have the number. The agent is the one that writes the log. */
+const isRunning = `[ -e pid ] && [ "/proc/$(cat pid)/fd/1" -ef log ]`;
+
+export interface RunOptions {
+  readonly signal?: AbortSignal;
+  readonly input?: string;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+const errorLengthMax = 500;
+
+/** Rejects with the end of what the program has written to its standard error. */
+export async function run(command: readonly string[], { signal, input = "", env }: RunOptions): Promise<void> {
+  const child = Bun.spawn([...command], {
+    ...{ stdin: new Blob([input]), stdout: "ignore", stderr: "pipe", killSignal: "SIGKILL", ...(signal && { signal }) },
+    env: { ...process.env, ...env },
+  });
+  let errors = "";
+  const reading = (async () => {
+    for await (const chunk of child.stderr) errors = (errors + Buffer.from(chunk).toString()).slice(-errorLengthMax);
+  })();
+  if ((await child.exited) === 0) return;
+  // A process that the program has left behind may keep the pipe open.
+  await Promise.race([reading, Bun.sleep(200)]);
+  throw new Error(errors.trim() || `${command[0]} has ended with ${child.signalCode ?? `code ${child.exitCode}`}`);
+}

@@ -1,0 +1,64 @@
+/** Machines of a list, which have the program `agent`. They are woken by LAN, and get their commands over SSH. */
+import { createSocket } from "node:dgram";
+import { join } from "node:path";
+import type { Member } from "../facts.ts";
+import type { Provider } from "../provider.ts";
+import { joinArguments, type ProviderSettings, run, startScript, stopScript } from "./join.ts";
+
+const remote = { agent: ["agent"], folder: "/var/lib/kubun-pool" };
+const retryMs = 3_000;
+const wakePort = 9;
+
+export function sshProvider(settings: ProviderSettings): Provider {
+  /** The script is the input of the remote shell, so no process has the token in its arguments. */
+  function ssh({ pool, machine }: Member, script: string, signal: AbortSignal): Promise<void> {
+    const { user, keyFile } = pool.spec.provider.ssh!;
+    const options = ["BatchMode=yes", "ConnectTimeout=5", "LogLevel=ERROR", "StrictHostKeyChecking=accept-new"];
+    const command = [
+      ...["ssh", "-i", join(settings.folder, keyFile), "-l", user],
+      ...[...options, `UserKnownHostsFile=${join(settings.folder, "known_hosts")}`].flatMap((each) => ["-o", each]),
+      ...[machine.host!, user === "root" ? "sh -e" : "sudo -n sh -e"],
+    ];
+    return run(command, { input: script, signal });
+  }
+
+  const macOf = ({ pool, machine }: Member): string | undefined =>
+    pool.spec.provider.ssh!.machines.find(({ host }) => host === machine.host)?.mac;
+
+  const answers = (member: Member, signal: AbortSignal): Promise<boolean> =>
+    ssh(member, "true", signal).then(
+      () => true,
+      () => false,
+    );
+
+  return {
+    async create(member, token, signal) {
+      const mac = macOf(member);
+      while (mac !== undefined && !(await answers(member, signal))) {
+        signal.throwIfAborted();
+        await wake(mac);
+        await Bun.sleep(retryMs);
+      }
+      // The machine may have the files of an earlier node, which could not be removed then.
+      await ssh(member, stopScript(remote) + startScript(remote, joinArguments(settings, member), token), signal);
+    },
+    async delete(member, signal) {
+      // It is switched off or broken. The deletion of its Node shuts it out.
+      if (!(await answers(member, signal))) return signal.throwIfAborted();
+      const powerOff = macOf(member) ? "\nsetsid sh -c 'sleep 1; poweroff' >/dev/null 2>&1 </dev/null &" : "";
+      await ssh(member, stopScript(remote) + powerOff, signal);
+    },
+  };
+}
+
+/** Broadcasts the "magic packet": six bytes 0xff, and sixteen times the address. */
+async function wake(mac: string): Promise<void> {
+  const packet = Buffer.from("ff".repeat(6) + mac.replaceAll(":", "").repeat(16), "hex");
+  const socket = createSocket("udp4");
+  await new Promise<void>((resolve, reject) => {
+    socket.on("error", reject).bind(() => {
+      socket.setBroadcast(true);
+      socket.send(packet, wakePort, "255.255.255.255", (error) => (error ? reject(error) : resolve()));
+    });
+  }).finally(() => socket.close());
+}

@@ -1,0 +1,28 @@
+/** A server of the administrator creates and deletes the machines. */
+import { join } from "node:path";
+import type { Member } from "../facts.ts";
+import type { Provider } from "../provider.ts";
+import { joinArguments, type ProviderSettings } from "./join.ts";
+
+export function webhookProvider(settings: ProviderSettings): Provider {
+  async function post({ pool, machine }: Member, body: object, signal: AbortSignal): Promise<void> {
+    const { url, caBundle, tokenFile } = pool.spec.provider.webhook!;
+    const bearer = tokenFile && (await Bun.file(join(settings.folder, tokenFile)).text()).trim();
+    const response = await fetch(url, {
+      // A redirect would take the join token elsewhere.
+      ...{ method: "POST", signal, redirect: "error" },
+      headers: { "content-type": "application/json", ...(bearer && { authorization: `Bearer ${bearer}` }) },
+      body: JSON.stringify({ ...body, pool: pool.metadata.name, name: machine.name }),
+      ...(caBundle && { tls: { ca: atob(caBundle) } }),
+    });
+    const reader = response.body?.getReader();
+    const beginning = new TextDecoder().decode((await reader?.read())?.value).slice(0, 500);
+    await reader?.cancel();
+    if (!response.ok) throw new Error(`${url} answered ${response.status}: ${beginning.trim()}`);
+  }
+  return {
+    create: (member, token, signal) =>
+      post(member, { action: "create", token, arguments: joinArguments(settings, member) }, signal),
+    delete: (member, signal) => post(member, { action: "delete" }, signal),
+  };
+}

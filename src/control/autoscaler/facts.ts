@@ -1,0 +1,67 @@
+/** What the autoscaler knows when it plans, and what it may decide. */
+import { type Machine, type NodePool, parseTime } from "../../api/index.ts";
+import type { DaemonSet } from "../../api/types/apps.v1.ts";
+import type { Node, Pod } from "../../api/types/core.v1.ts";
+import type { PodDisruptionBudget } from "../../api/types/policy.v1.ts";
+import type { WhatIf } from "../scheduler/index.ts";
+
+export interface ScalingFacts {
+  readonly pools: readonly NodePool[];
+  readonly nodes: ReadonlyMap<string, Node>;
+  /** Pods without a node. */
+  readonly pending: readonly Pod[];
+  readonly daemonSets: readonly DaemonSet[];
+  readonly budgetsOf: (namespace: string) => Iterable<PodDisruptionBudget>;
+  /** Nodes that hold the data of a PersistentVolume. */
+  readonly nodesWithVolumes: ReadonlySet<string>;
+  /** Calls of providers that have ended, by the name of the machine. */
+  readonly outcomes: ReadonlyMap<string, Outcome>;
+  /** Has the present nodes and their pods. The plan changes it. */
+  readonly whatIf: WhatIf;
+  /** A new one at each call, for the names of machines. */
+  readonly newSuffix: () => string;
+  readonly nowMs: number;
+}
+
+export interface Outcome {
+  readonly verb: "create" | "delete";
+  /** Absent: the provider reports success. */
+  readonly error?: string;
+}
+
+/** A machine gets another state. `Gone`: it leaves its pool. */
+export interface Change {
+  readonly pool: string;
+  readonly machine: Omit<Machine, "state" | "since">;
+  readonly to: Machine["state"] | "Gone";
+  /** One sentence, for an Event and for `agent plan --scale`. */
+  readonly why: string;
+  /** The provider is at fault, and its pool is not used for some time. */
+  readonly isFailure?: true;
+  /** The pods that a new machine is for. */
+  readonly pods?: readonly Pod[];
+}
+
+/** A machine with its pool. */
+export interface Member {
+  readonly pool: NodePool;
+  readonly machine: Machine;
+}
+
+export const machinesOf = ({ status }: NodePool): readonly Machine[] => status?.machines ?? [];
+
+export const membersOf = (pools: readonly NodePool[]): readonly Member[] =>
+  pools.flatMap((pool) => machinesOf(pool).map((machine) => ({ pool, machine })));
+
+export const changeOf = ({ pool, machine }: Member, to: Change["to"], why: string): Change => ({
+  ...{ pool: pool.metadata.name!, machine, to, why },
+});
+
+/** The limits of the pool. One that is being deleted wants no nodes. */
+export const limitsOf = ({ metadata, spec }: NodePool): { readonly min: number; readonly max: number } =>
+  metadata.deletionTimestamp ? { min: 0, max: 0 } : { min: spec.minNodes, max: spec.maxNodes };
+
+/** Seconds from a time of the status until now. A time that is missing lies far back; one in the future is now. */
+export function secondsSince(time: string | undefined, nowMs: number): number {
+  return Math.max(0, nowMs - (parseTime(time) ?? Number.NEGATIVE_INFINITY)) / 1000;
+}

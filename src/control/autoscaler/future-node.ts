@@ -1,0 +1,36 @@
+/** What a node of a pool will look like before it exists. Pure. */
+import type { NodePool } from "../../api/index.ts";
+import type { Node } from "../../api/types/core.v1.ts";
+import type { ScalingFacts } from "./facts.ts";
+
+export const labelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
+  ...spec.labels,
+  "kubun.dev/node-pool": metadata.name!.slice(0, 63),
+});
+
+/** Adds the node to the what-if, with the pods that DaemonSets will start on it. */
+export function addFutureNode({ whatIf, daemonSets, nodes }: ScalingFacts, pool: NodePool, name: string): void {
+  const [other] = nodes.values();
+  // A Node that has registered and is not ready yet may have some of these pods already.
+  whatIf.deleteNode(name);
+  whatIf.putNode(futureNode(pool, name, other?.metadata.labels?.["kubernetes.io/arch"] ?? "amd64"));
+  for (const { metadata, spec } of daemonSets) {
+    const { template } = spec!;
+    const own = { ...template.metadata, namespace: metadata.namespace, uid: `${metadata.uid} on ${name}` };
+    whatIf.placeOn({ metadata: { ...own, name: metadata.name }, spec: template.spec! }, name);
+  }
+}
+
+function futureNode(pool: NodePool, name: string, architecture: string): Node {
+  const { metadata, spec, status } = pool;
+  const declared = Object.fromEntries(Object.entries(spec.capacity).map(([key, amount]) => [key, String(amount)]));
+  const seen = status?.observedGeneration === metadata.generation ? status?.allocatable : undefined;
+  // No pool is refused for the size of disks that it does not declare.
+  const allocatable = { pods: "110", "ephemeral-storage": "1Ti", ...declared, ...seen };
+  const usual = { "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": architecture };
+  return {
+    metadata: { name, uid: name, labels: { ...usual, ...labelsOf(pool) } },
+    spec: { taints: [...(spec.taints ?? [])] },
+    status: { allocatable, capacity: allocatable },
+  };
+}

@@ -1,0 +1,97 @@
+/** What creates and deletes machines, and the calls of providers that are under way. */
+import type { Client } from "../../api/client/index.ts";
+import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Member, Outcome } from "./facts.ts";
+
+/**
+ * After a crash of the leader, a call is repeated with the same machine. `delete` is also called for a machine that was never
+ * created, and must succeed then. Both reject with a sentence for the administrator.
+ */
+export interface Provider {
+  /** May resolve before the node has joined. */
+  create(member: Member, token: string, signal: AbortSignal): Promise<void>;
+  delete(member: Member, signal: AbortSignal): Promise<void>;
+}
+
+export interface ProviderCallsOptions {
+  readonly world: World;
+  readonly client: Client;
+  readonly provider: Provider;
+  readonly onEnd: (member: Member, outcome: Outcome) => void;
+}
+
+interface Call {
+  readonly verb: Outcome["verb"];
+  readonly abort: AbortController;
+  outcome?: Outcome;
+  endMs?: number;
+}
+
+const deleteRetryMs = 30_000;
+
+export class ProviderCalls {
+  readonly #options: ProviderCallsOptions;
+  /** By the name of the machine. */
+  readonly #calls = new Map<string, Call>();
+
+  constructor(options: ProviderCallsOptions) {
+    this.#options = options;
+  }
+
+  get outcomes(): ReadonlyMap<string, Outcome> {
+    return new Map([...this.#calls].flatMap(([name, { outcome }]) => (outcome ? [[name, outcome] as const] : [])));
+  }
+
+  /** Makes the calls that the states of the machines ask for. `hasJoined`: a machine with this name is a Node. */
+  follow(members: readonly Member[], hasJoined: (name: string) => boolean): void {
+    const names = new Set(members.map(({ machine }) => machine.name));
+    for (const name of this.#calls.keys()) if (!names.has(name)) this.#calls.delete(name);
+    for (const member of members) {
+      const { name, state } = member.machine;
+      const call = this.#calls.get(name);
+      if (state === "Starting" && call === undefined && !hasJoined(name)) void this.#call("create", member);
+      if (state !== "Deleting") continue;
+      // A creation that goes on could bring the machine back after its deletion.
+      if (call?.verb === "create" && call.outcome === undefined) call.abort.abort();
+      else if (call?.verb !== "delete" || this.#isRetryDue(call)) void this.#call("delete", member);
+    }
+  }
+
+  stop(): void {
+    for (const { abort } of this.#calls.values()) abort.abort();
+  }
+
+  #isRetryDue({ outcome, endMs = 0 }: Call): boolean {
+    return outcome?.error !== undefined && this.#options.world.clock.monotonicMs() - endMs >= deleteRetryMs;
+  }
+
+  async #call(verb: Outcome["verb"], member: Member): Promise<void> {
+    const { world, provider, onEnd } = this.#options;
+    const call: Call = { verb, abort: new AbortController() };
+    const { signal } = call.abort;
+    this.#calls.set(member.machine.name, call);
+    const cancel: Cancel = world.clock.after(member.pool.spec.startTimeoutSeconds * 1000, () => call.abort.abort());
+    try {
+      await (verb === "create"
+        ? provider.create(member, await this.#token(member), signal)
+        : provider.delete(member, signal));
+      call.outcome = { verb };
+    } catch (error) {
+      call.outcome = { verb, error: signal.aborted ? "it has not finished in time" : (error as Error).message };
+    }
+    cancel();
+    call.endMs = world.clock.monotonicMs();
+    onEnd(member, call.outcome);
+  }
+
+  /** Admits one worker. */
+  async #token({ pool, machine }: Member): Promise<string> {
+    const settings = { role: "worker", usesMax: 1, ttlMs: pool.spec.startTimeoutSeconds * 1000 };
+    const response = await this.#options.client.raw("/kubun/v1/tokens", {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ ...settings, description: `node ${machine.name} of the pool ${pool.metadata.name}` }),
+    });
+    return ((await response.json()) as { readonly token: string }).token;
+  }
+}

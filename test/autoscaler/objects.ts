@@ -1,0 +1,69 @@
+/** Pools, nodes and pods for the tests and the benchmark of the node autoscaler. */
+import { formatTime, type Machine, type NodePool, type NodePoolSpec } from "../../src/api/index.ts";
+import type { Node, Pod } from "../../src/api/types/core.v1.ts";
+import type { ScalingFacts } from "../../src/control/autoscaler/facts.ts";
+import { WhatIf } from "../../src/control/scheduler/index.ts";
+import { noDevices, noStorage } from "../../src/control/scheduler/test-objects.ts";
+
+export const startMs = Date.parse("2027-01-01T00:00:00Z");
+
+export function pool(name: string, spec: Partial<NodePoolSpec> = {}, machines: readonly Machine[] = []): NodePool {
+  return {
+    metadata: { name, generation: 1 },
+    spec: {
+      ...{ minNodes: 0, maxNodes: 10, capacity: { cpu: 4, memory: "16Gi" }, price: 1, startTimeoutSeconds: 600 },
+      scaleDown: { idleSeconds: 300, cooldownSeconds: 300, belowPercent: 70 },
+      provider: { command: { name: "cloud" } },
+      ...spec,
+    },
+    status: { observedGeneration: 1, machines },
+  };
+}
+
+export const machine = (name: string, state: Machine["state"] = "Running", ageSeconds = 0): Machine => ({
+  ...{ name, state, since: formatTime(startMs - ageSeconds * 1000) },
+});
+
+export const node = (name: string, cpu: string | number = 4): Node => ({
+  metadata: { name, uid: name, labels: { "kubernetes.io/hostname": name } },
+  spec: {},
+  status: {
+    allocatable: { cpu: String(cpu), memory: "16Gi", pods: "110" },
+    conditions: [{ type: "Ready", status: "True" }],
+  },
+});
+
+/** Of the ReplicaSet `owner`. Without `nodeName` the scheduler has refused it. */
+export function pod(name: string, cpu: string, spec: Partial<Pod["spec"]> = {}, owner = "web"): Pod {
+  const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: owner, uid: owner, controller: true }];
+  const refused = { type: "PodScheduled", status: "False", reason: "Unschedulable" };
+  return {
+    metadata: { name, namespace: "default", uid: name, labels: { app: owner }, ownerReferences },
+    spec: { containers: [{ name: "c", resources: { requests: { cpu } } }], ...spec },
+    status: { conditions: spec.nodeName ? [] : [refused] },
+  };
+}
+
+const listers = {
+  ...{ namespaceLabels: () => ({}), spreadSelector: () => undefined, budgets: () => [] },
+  ...{ storage: noStorage, devices: noDevices },
+};
+
+export const whatIfOf = (nodes: Iterable<Node>, pods: Iterable<Pod>): WhatIf => new WhatIf({ listers, nodes, pods });
+
+let suffix = 0;
+
+export function factsOf(
+  given: Partial<Omit<ScalingFacts, "nodes">> & { readonly nodes?: readonly Node[]; readonly pods?: readonly Pod[] },
+): ScalingFacts {
+  const { nodes = [], pods = [], ...others } = given;
+  return {
+    ...{ pools: [], daemonSets: [], budgetsOf: () => [], nodesWithVolumes: new Set<string>(), outcomes: new Map() },
+    nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
+    pending: pods.filter(({ spec }) => !spec?.nodeName),
+    whatIf: whatIfOf(nodes, pods),
+    newSuffix: () => String(suffix++),
+    nowMs: startMs,
+    ...others,
+  };
+}

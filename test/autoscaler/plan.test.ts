@@ -1,0 +1,175 @@
+/** Single decisions of the node autoscaler. */
+import { describe, expect, test } from "bun:test";
+import type { DaemonSet } from "../../src/api/types/apps.v1.ts";
+import type { Node, Pod } from "../../src/api/types/core.v1.ts";
+import { nodeFor, planScaling, statusAfter } from "../../src/control/autoscaler/plan.ts";
+import { factsOf, machine, node, pod, pool, startMs } from "./objects.ts";
+
+type Given = Parameters<typeof factsOf>[0];
+
+const pods = (count: number, cpu: string, spec: Partial<Pod["spec"]> = {}): Pod[] =>
+  Array.from({ length: count }, (_, at) => pod(`${cpu}-${at}`, cpu, spec));
+
+/** For each new machine its pool and the number of its pods. */
+const added = (given: Given): string[] =>
+  planScaling(factsOf(given)).changes.flatMap((each) =>
+    each.to === "Starting" ? `${each.pool}:${each.pods?.length}` : [],
+  );
+
+const changed = (given: Given): string[] =>
+  planScaling(factsOf(given)).changes.map((each) => `${each.machine.name} ${each.to}: ${each.why}`);
+
+describe("scale-up", () => {
+  test("adds as many nodes as the pods fill, after the room that exists", () => {
+    expect(added({ pools: [pool("a")], nodes: [node("n")], pods: pods(13, "1") })).toEqual(["a:4", "a:4", "a:1"]);
+  });
+
+  test("takes the pool with the lowest price for each pod, then the next one", () => {
+    const pools = [
+      pool("small", { price: 1 }),
+      pool("large", { price: 3, capacity: { cpu: 16, memory: "1Gi" }, maxNodes: 1 }),
+    ];
+    expect(added({ pools, pods: pods(2, "1") })).toEqual(["small:2"]);
+    expect(added({ pools, pods: pods(20, "1") })).toEqual(["large:16", "small:4"]);
+  });
+
+  test("follows selectors, taints and anti-affinity", () => {
+    const taints = [{ key: "gpu", effect: "NoSchedule" as const }];
+    const pools = [pool("plain"), pool("gpu", { labels: { gpu: "yes" }, taints, price: 0 })];
+    const wanting = { nodeSelector: { gpu: "yes" }, tolerations: [{ key: "gpu", operator: "Exists" as const }] };
+    expect(added({ pools, pods: [pod("p", "1"), pod("q", "1", wanting, "train")] })).toEqual(["gpu:1", "plain:1"]);
+    const term = { labelSelector: { matchLabels: { app: "web" } }, topologyKey: "kubernetes.io/hostname" };
+    const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
+    expect(added({ pools, pods: pods(2, "1", { affinity }) })).toEqual(["plain:1", "plain:1"]);
+  });
+
+  test("leaves room for DaemonSets", () => {
+    const spec = { selector: {}, template: { spec: pod("d", "1").spec! } };
+    const daemonSets: DaemonSet[] = [{ metadata: { name: "d", namespace: "default", uid: "d" }, spec }];
+    expect(added({ pools: [pool("a")], daemonSets, pods: pods(4, "1") })).toEqual(["a:3", "a:1"]);
+  });
+
+  test("counts on machines that are starting", () => {
+    expect(added({ pools: [pool("a", {}, [machine("m", "Starting")])], pods: pods(5, "1") })).toEqual(["a:1"]);
+  });
+
+  test("fills a pool up to its minimum, with hosts that no other pool uses", () => {
+    const provider = { ssh: { user: "root", keyFile: "k", machines: [{ host: "h1" }, { host: "h2" }] } };
+    const pools = [
+      pool("a", { provider }, [{ ...machine("m", "Starting"), host: "h1" }]),
+      pool("b", { provider, minNodes: 2 }),
+    ];
+    expect(planScaling(factsOf({ pools })).changes.map((each) => [each.pool, each.machine.host])).toEqual([
+      ["b", "h2"],
+    ]);
+  });
+
+  test("says why no pool helps", () => {
+    const plan = planScaling(factsOf({ pools: [pool("small"), pool("full", { maxNodes: 0 })], pods: pods(1, "5") }));
+    expect([plan.changes, plan.unhelped.length, plan.obstacles]).toEqual([
+      ...[[], 1],
+      ["small: the pod would not fit", "full: it has reached maxNodes (0)"],
+    ]);
+  });
+
+  test("believes the last real node more than the spec", () => {
+    const lying = pool("a", {}, [machine("m", "Starting")]);
+    const facts = factsOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
+    const plan = planScaling(facts);
+    expect([plan.changes.map(({ to }) => to), plan.unhelped.length]).toEqual([["Running"], 1]);
+    expect(statusAfter(lying, plan.changes, facts).allocatable?.["cpu"]).toBe("1");
+  });
+});
+
+describe("a provider", () => {
+  const cheap = (ageSeconds: number) => pool("cheap", { price: 0 }, [machine("m", "Starting", ageSeconds)]);
+  const refused = new Map([["m", { verb: "create", error: "sold out" } as const]]);
+
+  test("that fails, or whose machine never joins, loses the pod to another pool", () => {
+    const given = { pools: [cheap(0), pool("dear")], pods: pods(1, "1") };
+    expect(changed({ ...given, outcomes: refused })[0]).toBe("m Deleting: the provider has failed: sold out");
+    expect(added({ ...given, outcomes: refused })).toEqual(["dear:1"]);
+    expect(added({ ...given, pools: [cheap(599), pool("dear")] })).toEqual([]);
+    expect(added({ ...given, pools: [cheap(601), pool("dear")] })).toEqual(["dear:1"]);
+  });
+
+  test("waits twice as long after each failure", () => {
+    const failing = { ...cheap(0), status: { ...cheap(0).status, failures: 2 } };
+    const facts = factsOf({ pools: [failing], outcomes: refused });
+    expect(statusAfter(failing, planScaling(facts).changes, facts)).toMatchObject({
+      ...{ failures: 3, retryTime: "2027-01-01T00:02:00Z" },
+      conditions: [{ type: "Ready", status: "False", reason: "ProviderFailed" }],
+    });
+  });
+});
+
+describe("scale-down", () => {
+  const onM = pod("p", "1", { nodeName: "m" });
+  const annotated = (annotations: Record<string, string>): Pod => ({
+    ...onM,
+    metadata: { ...onM.metadata, annotations },
+  });
+  const given = (state: Parameters<typeof machine>[1], ageSeconds: number, more: Given = {}): Given => ({
+    ...{ pools: [pool("a", {}, [machine("m", state, ageSeconds)])], nodes: [node("m"), node("other")], pods: [onM] },
+    ...more,
+  });
+  const cordoned: Node = { ...node("m"), spec: { unschedulable: true } };
+
+  test("marks, waits, drains and deletes", () => {
+    expect(changed(given("Running", 0))).toEqual(["m Unneeded: its pod fits on other nodes"]);
+    expect(changed(given("Unneeded", 299))).toEqual([]);
+    expect(changed(given("Unneeded", 300))).toEqual(["m Draining: its pod fits on other nodes"]);
+    expect(planScaling(factsOf(given("Draining", 0))).evictions).toEqual([onM]);
+    expect(changed(given("Draining", 0, { pods: [] }))).toEqual([]);
+    expect(changed(given("Draining", 0, { pods: [], nodes: [cordoned] }))).toEqual(["m Deleting: it is empty"]);
+  });
+
+  const budget = { metadata: { name: "b" }, spec: { selector: {} } };
+  test.each<readonly [string, Given]>([
+    ["fits on no other node", { nodes: [node("m")] }],
+    [
+      "fits on no other node",
+      {
+        nodes: [node("m"), node("other", 1)],
+        pods: [onM, pod("q", "1", { nodeSelector: { "kubernetes.io/hostname": "other" } })],
+      },
+    ],
+    ["75% of it is requested", { pods: [pod("p", "3", { nodeName: "m" })] }],
+    ["has no controller", { pods: [{ ...onM, metadata: { ...onM.metadata, ownerReferences: [] } }] }],
+    ['safe-to-evict: "false"', { pods: [annotated({ "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" })] }],
+    ["has files on the node", { pods: [pod("p", "1", { nodeName: "m", volumes: [{ name: "v", emptyDir: {} }] })] }],
+    ["disruption budget b", { budgetsOf: () => [budget] }],
+    ["the data of a PersistentVolume", { pods: [], nodesWithVolumes: new Set(["m"]) }],
+    ["must have 1 nodes", { pods: [], pools: [pool("a", { minNodes: 1 }, [machine("m", "Unneeded", 999)])] }],
+  ])("keeps a node: %s", (why, more) => {
+    expect(changed(given("Unneeded", 999, more))).toEqual([expect.stringMatching(`^m Running: .*${why}`)]);
+  });
+
+  test("gives a drain up that does not end", () => {
+    expect(changed(given("Draining", 601))).toEqual(["m Running: its pods were not evicted within 600 seconds"]);
+  });
+
+  test("never counts on two nodes to take each other's pods, nor on a node that is starting", () => {
+    const pools = [pool("a", {}, [machine("m"), machine("other"), machine("new", "Starting")])];
+    const both = [onM, pod("q", "1", { nodeName: "other" })];
+    expect(changed(given("Running", 0, { pools, pods: both }))).toEqual(["m Unneeded: its pod fits on other nodes"]);
+  });
+
+  test("takes back only its own cordon", () => {
+    const draining = nodeFor(pool("a"), machine("m", "Draining"), node("m"));
+    expect(draining.spec).toMatchObject({ unschedulable: true, taints: [{ key: "kubun.dev/unneeded" }] });
+    expect(nodeFor(pool("a"), machine("m"), draining).spec).toEqual({ taints: [] });
+    expect(nodeFor(pool("a"), machine("m"), cordoned).spec?.unschedulable).toBe(true);
+  });
+
+  test("deletes the machine of a lost node, unless it has a volume", () => {
+    const conditions = [
+      { type: "Ready", status: "Unknown", lastTransitionTime: new Date(startMs - 601_000).toISOString() },
+    ];
+    const nodes = [{ ...node("m"), status: { ...node("m").status, conditions } }];
+    expect(changed(given("Running", 0, { nodes }))).toEqual([
+      "m Deleting: the node has not been ready for 600 seconds",
+    ]);
+    expect(changed(given("Running", 0, { nodes, nodesWithVolumes: new Set(["m"]) }))).toEqual([]);
+  });
+});

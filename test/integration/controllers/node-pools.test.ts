@@ -1,0 +1,96 @@
+/** The node autoscaler with the real API server and scheduler, and a provider whose machines are Node objects. */
+import { expect, test } from "bun:test";
+import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
+import { type NodePool, nodePools } from "../../../src/api/index.ts";
+import { NodeAutoscaler, type Provider } from "../../../src/control/autoscaler/index.ts";
+import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { eventually } from "../../support/eventually.ts";
+import { addNode, newDeployment, newNode, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
+
+function startAutoscaler(cluster: TestCluster, provider: Provider): NodeAutoscaler {
+  const send = cluster.transportAs({ username: "system:node-autoscaler", groups: ["system:authenticated"] });
+  // Join tokens are served by the agent, not by the API server alone.
+  const transport = async (request: Request) =>
+    request.url.endsWith("/tokens") ? Response.json({ token: "t" }) : send(request);
+  const client = createClient({ transport, userAgent: "test" });
+  return new NodeAutoscaler({ world: createSystemWorld({ level: "error" }), client, provider });
+}
+
+function createPool({ client }: TestCluster, name: string, spec: object): Promise<NodePool> {
+  const usual = { maxNodes: 5, capacity: { cpu: 4, memory: "8Gi" }, provider: { command: { name: "cloud" } } };
+  const pool = { apiVersion: "kubun.dev/v1alpha1", kind: "NodePool", metadata: { name }, spec: { ...usual, ...spec } };
+  return client.create(nodePools, pool as unknown as NodePool);
+}
+
+test("nodes come from the pool that works, survive a new leader, and go with their pool", async () => {
+  await using cluster = await startCluster({ controllers: true, scheduler: true });
+  const { client, until } = cluster;
+  playKubelet(cluster);
+  const pools = cluster.informers.informer(nodePools);
+  await pools.synced;
+  const machines = new Set<string>();
+  const asked = Promise.withResolvers<void>();
+  const provider: Provider = {
+    async create({ pool, machine }) {
+      if (pool.metadata.name === "spot") throw new Error("sold out");
+      machines.add(machine.name);
+      await addNode(cluster, newNode(machine.name));
+    },
+    delete: async ({ machine }) => void machines.delete(machine.name),
+  };
+  // The first leader ends before its provider has done anything.
+  let autoscaler = startAutoscaler(cluster, { ...provider, create: () => new Promise(() => asked.resolve()) });
+  try {
+    await createPool(cluster, "spot", { price: 0.5 });
+    await createPool(cluster, "steady", {
+      labels: { "node-role.kubernetes.io/web": "" },
+      scaleDown: { idleSeconds: 0, cooldownSeconds: 0 },
+    });
+    const web = newDeployment("web", 3);
+    web.spec!.template.spec!.containers[0]!.resources = { requests: { cpu: "2" } };
+    await client.create(resourceReferences.deployments, web);
+    await asked.promise;
+    await autoscaler.stop();
+    autoscaler = startAutoscaler(cluster, provider);
+
+    await until(() => cluster.deployments.get("default/web")?.status?.availableReplicas === 3);
+    await until(() =>
+      [...cluster.nodes.list()].every(({ metadata }) => "node-role.kubernetes.io/web" in metadata.labels!),
+    );
+    expect(machines.size).toBe(2);
+    expect(pools.get("spot")?.status?.conditions?.[0]?.message).toEndWith("the provider has failed: sold out");
+
+    await client.patch(
+      resourceReferences.deployments,
+      { name: "web", namespace: "default" },
+      { spec: { replicas: 2 } },
+      { type: "merge" },
+    );
+    await until(
+      () =>
+        [...cluster.nodes.list()].length === 1 &&
+        cluster.deployments.get("default/web")?.status?.availableReplicas === 2,
+    );
+
+    await client.delete(resourceReferences.deployments, { name: "web", namespace: "default" });
+    await Promise.all(["spot", "steady"].map((name) => client.delete(nodePools, { name })));
+    await until(() => [...pools.list()].length === 0, pools);
+    expect([machines.size, (await client.list(resourceReferences.nodes)).items]).toEqual([0, []]);
+  } finally {
+    await autoscaler.stop();
+  }
+}, 120_000);
+
+test.each([
+  [{ minNodes: 6 }, "minNodes must not exceed maxNodes"],
+  [{ provider: { command: { name: "../../bin/sh" } } }, "spec.provider.command.name"],
+  [{ provider: { local: {}, command: { name: "a" } } }, "spec.provider"],
+  [{ provider: { ssh: { keyFile: "k", machines: [{ host: "-oProxyCommand=x" }] } } }, "machines[0].host"],
+  [{ provider: { webhook: { url: "http://example.com/" } } }, "spec.provider.webhook.url"],
+  [{ taints: [{ key: "a b", effect: "NoSchedule" }] }, "spec.taints[0].key"],
+  [{ capacity: { cpu: "many", memory: "1Gi" } }, "spec.capacity"],
+])("a pool with %j is refused", async (spec, message) => {
+  await using cluster = await startCluster({ controllers: true });
+  await eventually("the kind is served", () => cluster.client.list(nodePools));
+  await expect(createPool(cluster, "p", spec)).rejects.toThrow(message);
+});
