@@ -3,7 +3,7 @@ import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
 
 /** In the order of `agent --help`. */
-export const inspectionCommands = [defineLogs, defineExec, defineEvents, defineHistory, definePlan];
+export const inspectionCommands = [defineLogs, defineExec, defineEvents, defineTop, defineHistory, definePlan];
 
 function defineLogs(program: AgentCommand, io: Io): void {
   program
@@ -57,6 +57,17 @@ function defineEvents(program: AgentCommand, io: Io): void {
     .runs(async (_words, options) => (await import("../commands/events.ts")).events(io, options));
 }
 
+function defineTop(program: AgentCommand, io: Io): void {
+  program
+    .define("top [nodes|pods]", "show the CPU and memory in use")
+    .option("-A, --all-namespaces", "pods of all namespaces")
+    .option("--since <duration>", "the course over this time, up to 6h")
+    .outputs("table", "json", "yaml")
+    .connected()
+    .examples("agent top", "agent top pods -A --since 1h")
+    .runs(async (words, options) => (await import("../commands/top.ts")).top(io, words, options));
+}
+
 function defineHistory(program: AgentCommand, io: Io): void {
   const history = program.define("history", "show earlier versions of objects").helpCommand(false);
   const load = () => import("../commands/history.ts");
@@ -96,8 +107,9 @@ function definePlan(program: AgentCommand, io: Io): void {
     )
     .repeatable("-f, --filename <file>", "manifest, folder, URL or - for standard input; repeatable")
     .option("-R, --recursive", "also files in subfolders")
+    .option("--scale", "show which nodes the NodePools would add and remove, and why")
     .outputs("table", "json", "yaml")
     .connected()
-    .examples("agent plan pod/web-1", "agent plan -f deployment.yaml")
+    .examples("agent plan pod/web-1", "agent plan -f deployment.yaml", "agent plan --scale")
     .runs(async (words, options) => (await import("../commands/plan.ts")).plan(io, words, options));
 }

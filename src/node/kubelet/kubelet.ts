@@ -136,6 +136,17 @@ export function createKubelet(options: KubeletOptions): Kubelet {
   let isStopped = false;
   const unsubscribe: (() => void)[] = [];
 
+  const reports = createReports({
+    ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
+    ...{
+      probes: parts.probeCounts,
+      machine: parts.machine,
+      claimsOf: parts.claimsOf,
+      moreMetrics: options.moreMetrics,
+    },
+    pods: () => pods.list(),
+  });
+
   return {
     async start() {
       await parts.readHostInfo();
@@ -170,7 +181,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
     async stop() {
       isStopped = true;
       for (const end of unsubscribe) end();
-      for (const part of [parts.eviction, parts.storage, parts.images, parts.certificates]) part.stop();
+      for (const part of [parts.eviction, parts.storage, parts.images, parts.certificates, reports]) part.stop();
       for (const part of [workers, drivers, devices, parts.probes, nodeAgent, pods, services, parts.references])
         part.stop();
       await parts.statuses.stop();
@@ -186,16 +197,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       runtimePod: (uid) => runtimeCache.pod(uid),
       removeLocalVolume: (handle) => parts.claims.remove(handle),
       imageBlob: (digest) => options.sharedImages?.blob(digest),
-      reports: createReports({
-        ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
-        ...{
-          probes: parts.probeCounts,
-          machine: parts.machine,
-          claimsOf: parts.claimsOf,
-          moreMetrics: options.moreMetrics,
-        },
-        pods: () => pods.list(),
-      }),
+      reports,
       configuration: () => configurationOf({ ...options, podPidsLimit: parts.podPidsLimit() }),
     }),
     get node() {

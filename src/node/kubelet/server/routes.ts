@@ -80,7 +80,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     });
   }
   app.get("/configz", needs(["configz", "proxy"]), () => Response.json({ kubeletconfig: options.configuration() }));
-  const { metrics, summary } = options.reports;
+  const { metrics, summary, history } = options.reports;
   for (const [path, report] of [
     ["/metrics", metrics.kubelet],
     ["/metrics/cadvisor", metrics.cadvisor],
@@ -97,6 +97,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   app.on(["GET", "POST"], "/stats/summary", needs(["stats"]), async (c) =>
     Response.json(await summary({ onlyCpuAndMemory: c.req.query("only_cpu_and_memory") === "true" })),
   );
+  app.get("/stats/history", needs(["stats"]), (c) => Response.json(history.since(Number(c.req.query("since") ?? 0))));
   app.get("/logs", needs(["log"]), () => redirect("./logs/"));
   app.get("/logs/*", needs(["log"]), async (c) => {
     const response = await nodeLog(options.host, new URL(c.req.url).pathname.slice("/logs/".length));

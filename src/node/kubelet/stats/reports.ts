@@ -1,5 +1,6 @@
 /** What the kubelet tells about its node, its pods and itself: metrics and the Summary API. */
 import type { Pod } from "../../../api/types/core.v1.ts";
+import { repeat } from "../../../lib/base/index.ts";
 import { formatCadvisorMetrics } from "./cadvisor-metrics.ts";
 import { formatKubeletMetrics } from "./kubelet-metrics.ts";
 import type { MeasuredRuntime } from "./measured-runtime.ts";
@@ -7,11 +8,14 @@ import type { ProbeCounts } from "./probe-metrics.ts";
 import { formatResourceMetrics, scrapeErrors } from "./resource-metrics.ts";
 import { createSampler, type SamplerOptions } from "./sampler.ts";
 import { summaryOf } from "./summary.ts";
+import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
 
 export interface Reports {
   /** Each in Prometheus' text format. */
   readonly metrics: Readonly<Record<"kubelet" | "cadvisor" | "probes" | "resource", () => Promise<string>>>;
   summary(options: { readonly onlyCpuAndMemory: boolean }): Promise<object>;
+  readonly history: Pick<UsageHistory, "since">;
+  stop(): void;
 }
 
 export interface ReportsOptions extends Omit<SamplerOptions, "runtime"> {
@@ -26,7 +30,15 @@ export function createReports(options: ReportsOptions): Reports {
   const { world, nodeName, version, measured, probes } = options;
   const { runtime } = measured;
   const sampler = createSampler({ ...options, runtime });
+  const history = new UsageHistory();
   return {
+    history,
+    stop: repeat(world.clock, historyPeriodMs, () =>
+      sampler.current().then(
+        (sample) => history.add(sample),
+        (error: unknown) => world.log.debug("the history of usage has a gap", { error }),
+      ),
+    ),
     metrics: {
       async kubelet() {
         const sample = await sampler.current();

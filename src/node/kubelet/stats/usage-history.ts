@@ -1,0 +1,67 @@
+/** What the node and its pods have used in the last hours, minute by minute, for `agent top --since`. Pure. */
+import { keyOf } from "../../../api/index.ts";
+import { sum } from "./resource-metrics.ts";
+import type { NodeSample } from "./sampler.ts";
+
+/** Time in ms since 1970; cores, averaged since the point before; bytes of the working set. */
+type Point = readonly [number, number, number];
+
+interface Series {
+  /** The three numbers of each point, one after the other. */
+  readonly numbers: number[];
+  /** Tells a new pod from an earlier one of the same name. */
+  uid: string | undefined;
+  atMs: number;
+  cpuNs: number;
+}
+
+export const historyPeriodMs = 60_000;
+const keptMs = 6 * 3_600_000;
+/** Pods that have ended make way first. */
+const seriesMax = 1_000;
+const nodeKey = "";
+
+export class UsageHistory {
+  /** By `namespace/name`, the one that was sampled last at the end. */
+  readonly #series = new Map<string, Series>();
+
+  add({ usage, pods }: NodeSample): void {
+    const { atMs } = usage;
+    for (const each of pods) {
+      const bytes = sum(each, ({ usage: own }) => own.memory.workingSetBytes) ?? 0;
+      this.#add(keyOf(each.pod), { uid: each.pod.metadata.uid, atMs, cpuNs: each.cpuNs }, bytes);
+    }
+    this.#add(nodeKey, { uid: undefined, atMs, cpuNs: usage.cpu.totalNs }, usage.memory.workingSetBytes);
+    for (const [key, series] of this.#series) {
+      if (this.#series.size > seriesMax || atMs - series.atMs > keptMs) this.#series.delete(key);
+    }
+  }
+
+  /** The body of `/stats/history`. */
+  since(sinceMs: number): {
+    readonly node: readonly Point[];
+    readonly pods: Readonly<Record<string, readonly Point[]>>;
+  } {
+    const all = [...this.#series].map(([key, { numbers }]) => {
+      const points = Array.from(
+        { length: numbers.length / 3 },
+        (_, at) => numbers.slice(3 * at, 3 * at + 3) as [...Point],
+      );
+      return [key, points.filter(([atMs]) => atMs >= sinceMs)] as const;
+    });
+    const { [nodeKey]: node = [], ...pods } = Object.fromEntries(all.filter(([, points]) => points.length > 0));
+    return { node, pods };
+  }
+
+  #add(key: string, now: Omit<Series, "numbers">, bytes: number): void {
+    const last = this.#series.get(key);
+    const numbers = last?.numbers ?? [];
+    // After a restart or a step of the clock, the difference means nothing.
+    if (last && last.uid === now.uid && now.atMs > last.atMs && now.cpuNs >= last.cpuNs) {
+      numbers.push(now.atMs, (now.cpuNs - last.cpuNs) / 1e6 / (now.atMs - last.atMs), bytes);
+    }
+    if (numbers.length > (3 * keptMs) / historyPeriodMs) numbers.splice(0, 3);
+    this.#series.delete(key);
+    this.#series.set(key, { ...now, numbers });
+  }
+}
