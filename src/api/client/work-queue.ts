@@ -116,8 +116,9 @@ export function createWorkQueue(options: WorkQueueOptions): WorkQueue {
     errors += 1;
     const count = failures.get(key) ?? 0;
     failures.set(key, count + 1);
-    // A conflict only means that the object has changed meanwhile, which is normal.
-    if (isReason(error, "Conflict")) log.debug("conflict, trying again", { key });
+    // An object may change or disappear during a reconciliation. A NotFound that repeats has another cause.
+    const isOvertaken = isReason(error, "Conflict") || (count === 0 && isReason(error, "NotFound"));
+    if (isOvertaken) log.debug("conflict, trying again", { key });
     else log.warn("reconcile failed, trying again", { key, failures: count + 1, error });
     addAfter(key, Math.max(retryAfterMs(error) ?? 0, backoffMs(count, world.random.float(), bounds)));
   }
