@@ -7,13 +7,10 @@ import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
 import { ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
 import { parseJunit, summarize } from "./conformance/report.ts";
-import { runSuite } from "./conformance/suite.ts";
+import { type SelectionOptions, selectSpecs } from "./conformance/selections.ts";
+import { runSuite, type SuiteOptions } from "./conformance/suite.ts";
 
-interface Options {
-  readonly focus?: string;
-  readonly skip?: string;
-  readonly labels?: string;
-  readonly failed?: string;
+interface Options extends SelectionOptions {
   readonly nodes: number;
   readonly procs: number;
   readonly results: string;
@@ -26,12 +23,20 @@ interface Options {
 const program = new Command("npm run conformance --")
   .description(`Runs the end-to-end specs of Kubernetes ${suiteVersion} against a new cluster of dist/agent.`)
   .argument("[agent flags...]", "after another --: flags for every agent")
+  .addOption(new Option("--quick", "a part of conformance that covers every area in ten minutes").conflicts("beyond"))
+  .option("--beyond", "the specs outside of conformance that need no cloud and no optional feature")
   .option("--focus <regexp>", "the specs to run, also beyond conformance (default: \\[Conformance\\])")
   .option("--skip <regexp>", "the specs to leave out")
   .option("--labels <query>", "only specs with such labels: 'Conformance && !Slow'")
-  .addOption(new Option("--failed <junit file>", "the specs that failed in an earlier run").conflicts("focus"))
+  .addOption(
+    new Option("--failed <junit file>", "the specs that failed in an earlier run").conflicts([
+      "focus",
+      "quick",
+      "beyond",
+    ]),
+  )
   .option("--nodes <number>", "size of the cluster", count, 3)
-  .option("--procs <number>", "specs at a time", count, 4)
+  .option("--procs <number>", "specs at a time", count, 8)
   .option("--results <dir>", "for e2e.log, junit_01.xml and the logs of the agents", "dist/conformance")
   .option("--keep", "keep the cluster running afterwards, until Ctrl-C")
   .option("--no-specs", "run no specs; for --keep")
@@ -69,7 +74,7 @@ async function runInNamespaces(): Promise<number> {
   const stop = new AbortController();
   const stopped = once(stop.signal, "abort");
   void Bun.stdin.text().then(() => stop.abort());
-  const focus = chooseSpecs();
+  const selection = selectSpecs(options);
   const results = resolve(options.results);
   mkdirSync(results, { recursive: true });
   for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log}").scanSync(results)) rmSync(join(results, file));
@@ -78,7 +83,8 @@ async function runInNamespaces(): Promise<number> {
   await using cluster = await startCluster({ nodes: options.nodes, agentFlags: program.args, results });
   const kubectl = `${programPath("kubectl")} --kubeconfig ${cluster.kubeconfig}`;
   console.log(`the cluster is ready:\n  nsenter --target ${process.pid} --net ${kubectl} get nodes`);
-  const hasPassed = !options.specs || (!stop.signal.aborted && (await test(cluster, { focus, results }, stop.signal)));
+  const hasPassed =
+    !options.specs || (!stop.signal.aborted && (await test(cluster, { ...selection, results, signal: stop.signal })));
   if (options.keep) {
     console.log(`the cluster runs until Ctrl-C or: kill ${process.ppid}`);
     await stopped;
@@ -86,23 +92,10 @@ async function runInNamespaces(): Promise<number> {
   return hasPassed ? 0 : 1;
 }
 
-/** Regular expressions for `--focus`. */
-function chooseSpecs(): readonly string[] {
-  if (options.failed === undefined) return [options.focus ?? "\\[Conformance\\]"];
-  const failed = parseJunit(readFileSync(options.failed, "utf8")).filter(({ hasPassed }) => !hasPassed);
-  if (failed.length === 0) program.error(`No spec has failed in ${options.failed}.`);
-  return failed.map(({ name }) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
-}
-
 /** Prints the summary. Resolves with true if specs ran, all have passed, and all agents still run. */
-async function test(
-  cluster: Cluster,
-  { focus, results }: { readonly focus: readonly string[]; readonly results: string },
-  signal: AbortSignal,
-): Promise<boolean> {
-  const { procs, labels } = options;
-  const skip = options.skip === undefined ? [] : [options.skip];
-  const isSuccess = await runSuite({ focus, skip, labels, procs, kubeconfig: cluster.kubeconfig, results, signal });
+async function test(cluster: Cluster, suite: Omit<SuiteOptions, "procs" | "kubeconfig">): Promise<boolean> {
+  const { results } = suite;
+  const isSuccess = await runSuite({ ...suite, procs: options.procs, kubeconfig: cluster.kubeconfig });
   const junit = join(results, "junit_01.xml");
   const specs = existsSync(junit) ? parseJunit(readFileSync(junit, "utf8")) : [];
   console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${join(results, "e2e.log")}.`);

@@ -2,13 +2,9 @@
 import { openSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { programPath } from "./programs.ts";
+import type { Selection } from "./selections.ts";
 
-export interface SuiteOptions {
-  /** Regular expressions. A spec runs if one of `focus` matches its text, and none of `skip`. */
-  readonly focus: readonly string[];
-  readonly skip: readonly string[];
-  /** A query of ginkgo's `--label-filter`, which specs must match too. */
-  readonly labels?: string;
+export interface SuiteOptions extends Selection {
   /** How many specs run at a time. Those marked `[Serial]` run alone, after the others. */
   readonly procs: number;
   readonly kubeconfig: string;
@@ -26,7 +22,7 @@ export async function runSuite(options: SuiteOptions): Promise<boolean> {
     ...[`--procs=${procs}`, "--timeout=24h", "--no-color", "-v", "--silence-skips"],
     ...focus.map((pattern) => `--focus=${pattern}`),
     ...skip.map((pattern) => `--skip=${pattern}`),
-    ...(labels === undefined ? [] : [`--label-filter=${labels}`]),
+    `--label-filter=${labels.map((query) => `(${query})`).join(" && ")}`,
   ];
   const suiteFlags = [`--kubeconfig=${kubeconfig}`, `--report-dir=${results}`, "--disable-log-dump"];
   const ginkgo = Bun.spawn([programPath("ginkgo"), ...ginkgoFlags, programPath("e2e.test"), "--", ...suiteFlags], {
