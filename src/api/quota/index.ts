@@ -152,8 +152,10 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, question: 
     const missing = missingPodAmounts(counted.object as Pod, concerned);
     if (missing !== undefined) return { type: "refused", why: `failed quota: ${metadata.name}: ${missing}` };
   }
+  // An update that moves an object into the scope of the quota is charged like a new object.
+  const charged = old && isInScope(spec ?? {}, { ...counted, object: old }) ? old : undefined;
   const usage = usageOf(counted, nowMs);
-  const delta = old === undefined ? usage : subtractAmounts(usage, usageOf({ ...counted, object: old }, nowMs));
+  const delta = charged ? subtractAmounts(usage, usageOf({ ...counted, object: charged }, nowMs)) : usage;
   const requested = withoutZeros(onlyNames(delta, concerned));
   if (requested.size === 0) return { type: "notApplicable" };
   const used = parseAmounts(status?.used);

@@ -42,6 +42,16 @@ describe("a quota", () => {
     expect(await used(api)).toEqual({ pods: "1", "requests.cpu": "600m" });
   });
 
+  test("charges a pod that an update moves into its scope", async () => {
+    await using api = await start();
+    await limit(api, { pods: "1" }, { scopes: ["Terminating"] });
+    const deadline = { spec: { activeDeadlineSeconds: 60 } };
+    for (const name of ["a", "b"]) await api.call("POST", pods, pod(name));
+    expect((await api.call("PATCH", `${pods}/a`, deadline, mergePatch)).code).toBe(200);
+    expect((await api.call("PATCH", `${pods}/b`, deadline, mergePatch)).code).toBe(403);
+    expect(await used(api)).toEqual({ pods: "1" });
+  });
+
   test("does not count objects that were refused", async () => {
     await using api = await start();
     await limit(api, { pods: "5" });
