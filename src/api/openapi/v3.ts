@@ -21,7 +21,7 @@ export const openApiV3: Dialect = {
   hasAllKeywords: true,
   pathItem: (item) => ({
     ...operationsOf(item, writeOperation),
-    ...(item.parameters.length > 0 ? { parameters: item.parameters.map(writeParameter) } : {}),
+    ...writeParameters(item.parameters),
   }),
   document: ({ version, paths, schemas }) => ({
     openapi: "3.0.0",
@@ -40,12 +40,16 @@ function writeOperation(operation: Operation): Schema {
   return {
     tags: [tag],
     operationId: id,
-    parameters: parameters.map(writeParameter),
+    ...writeParameters(parameters),
     ...(body ? { requestBody: { content: content(body.types, body.schema), ...required } } : {}),
     responses: responsesOf(operation, { content: content(results, result) }),
     ...extensionsOf(operation),
   };
 }
+
+/** An empty list is left out, as Go does it. Otherwise a document would change when a Go client writes it again. */
+const writeParameters = (parameters: readonly Parameter[]): Schema =>
+  parameters.length > 0 ? { parameters: parameters.map(writeParameter) } : {};
 
 function writeParameter({ type, ...parameter }: Parameter): Schema {
   const required = parameter.in === "path" ? { required: true } : {};
