@@ -265,6 +265,13 @@ test("attach streams the output of the container", async () => {
   expect(JSON.parse(channel(client, 3))).toEqual({ metadata: {}, status: "Success" });
 });
 
+test("attach ends with the input of the client, if the container keeps its input open", async () => {
+  const client = await open("/attach/default/web/app?stdin=true&stdout=true", ["v5.channel.k8s.io"]);
+  client.socket.send(Uint8Array.of(255, 0));
+  expect(await client.closed).toBe(1000);
+  expect(JSON.parse(channel(client, 3))).toEqual({ metadata: {}, status: "Success" });
+});
+
 describe("port-forward", () => {
   async function connect() {
     const spdy = new SpdyConnection(await tunnel("/portForward/default/web"), {

@@ -54,9 +54,14 @@ const waitingTexts: Readonly<Record<string, string>> = {
 };
 
 /** The instance for exec and attach. Without a name, that of the first container. */
-export function findRunning(pod: Pod, containers: readonly ContainerStatus[], container: string): ContainerStatus {
+export function findRunning(
+  pod: Pod,
+  containers: readonly ContainerStatus[],
+  container: string,
+): { readonly containerId: string; readonly stdinOnce: boolean } {
   const name = container || specOf(pod).containers[0]?.name || "";
-  const latest = findContainer(pod, name) && instancesOf(containers, name)[0];
-  if (latest?.state === "running") return latest;
+  const spec = findContainer(pod, name)?.container;
+  const latest = instancesOf(containers, name)[0];
+  if (spec && latest?.state === "running") return { containerId: latest.id, stdinOnce: spec.stdinOnce ?? false };
   throw new RequestError(404, `container not found (${JSON.stringify(name)})`);
 }

@@ -42,6 +42,7 @@ export function remoteCommandSession({
   runtime,
   transport,
   containerId,
+  stdinOnce,
   command,
   streams,
 }: RemoteCommand & {
@@ -49,6 +50,8 @@ export function remoteCommandSession({
   readonly runtime: Runtime;
   readonly transport: Transport;
   readonly containerId: string;
+  /** As in the spec of the container. */
+  readonly stdinOnce: boolean;
 }): SessionOptions {
   const { stdin, tty } = streams;
   return {
@@ -62,7 +65,8 @@ export function remoteCommandSession({
         ? runtime.exec(containerId, { command, tty, stdin })
         : runtime.attach(containerId, { stdin, tty });
       const process = await started.catch((error: unknown) => reportFailure(client, error));
-      if (process) await serveRemoteCommand(world, client, { process, streams, reportsExit: command !== undefined });
+      const mode = { reportsExit: command !== undefined, keepsInput: command === undefined && !stdinOnce };
+      if (process) await serveRemoteCommand(world, client, { process, streams, ...mode });
     },
   };
 }

@@ -64,10 +64,18 @@ export const internalErrorStatus = (error: unknown): RemoteCommandStatus => ({
  */
 const silenceAfterExitMs = 500;
 
+interface RemoteCommandOptions {
+  readonly process: ProcessSession;
+  readonly streams: RemoteCommandStreams;
+  readonly reportsExit: boolean;
+  /** The process keeps its input open for later clients, so the end of this client's input ends only the session. */
+  readonly keepsInput: boolean;
+}
+
 export async function serveRemoteCommand(
   world: World,
   client: RemoteCommandClient,
-  options: { readonly process: ProcessSession; readonly streams: RemoteCommandStreams; readonly reportsExit: boolean },
+  options: RemoteCommandOptions,
 ): Promise<void> {
   const { process, streams } = options;
   const pumps = [
@@ -76,10 +84,11 @@ export async function serveRemoteCommand(
       streams.stderr && !streams.tty ? client.write("stderr", bytes) : Promise.resolve(),
     ),
   ];
+  const detached = Promise.withResolvers<"detached">();
   const gone = client.receive({
     // Input after the end of the process is dropped.
     stdin: (bytes) => (streams.stdin ? process.writeStdin(bytes).catch(() => undefined) : Promise.resolve()),
-    stdinEnd: () => process.closeStdin(),
+    stdinEnd: () => (options.keepsInput && streams.stdin ? detached.resolve("detached") : process.closeStdin()),
     resize: (size) => process.resize(size),
   });
   const left = gone.then(
@@ -87,8 +96,9 @@ export async function serveRemoteCommand(
     () => "gone" as const,
   );
   try {
-    const ended = await Promise.race([process.exited, left]);
+    const ended = await Promise.race([process.exited, left, detached.promise]);
     if (ended === "gone") return;
+    if (ended === "detached") return await client.finish(success);
     const drained = drain(world, pumps);
     if ((await Promise.race([drained, left])) === "gone") return;
     await client.finish(options.reportsExit ? exitStatus(ended) : success);

@@ -127,24 +127,24 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     return new Response(body, { headers: { "Content-Type": "text/plain" } });
   });
 
-  const runningContainer = async (c: Context<Env>): Promise<string> => {
+  const runningContainer = async (c: Context<Env>) => {
     const { namespace = "", pod: name = "", uid, container = "" } = c.req.param();
     const pod = findPod(options.pods(), { namespace, pod: name, uid });
     const { containers } = await options.runtimePod(pod.metadata.uid!);
-    return findRunning(pod, containers, container).id;
+    return findRunning(pod, containers, container);
   };
   const remoteCommand = (isExec: boolean) => (c: Context<Env>) =>
     upgraded(c, async (transport) => {
-      const containerId = await runningContainer(c);
+      const container = await runningContainer(c);
       const command = remoteCommandOf(new URL(c.req.url).searchParams, isExec);
-      return remoteCommandSession({ world, runtime, transport, containerId, ...command });
+      return remoteCommandSession({ world, runtime, transport, ...container, ...command });
     });
   for (const suffix of ["", "/:container", "/:uid/:container"]) {
     app.all(`/exec/:namespace/:pod${suffix}`, entersContainers, remoteCommand(true));
     app.all(`/attach/:namespace/:pod${suffix}`, entersContainers, remoteCommand(false));
     app.post(`/run/:namespace/:pod${suffix}`, entersContainers, async (c) => {
       const command = new URL(c.req.url).searchParams.get("cmd") ?? "";
-      return runCommand(runtime, await runningContainer(c), command, c.req.raw.signal);
+      return runCommand(runtime, (await runningContainer(c)).containerId, command, c.req.raw.signal);
     });
   }
 
