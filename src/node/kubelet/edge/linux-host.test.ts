@@ -144,7 +144,8 @@ test("host paths are checked, and created if their type says so", async () => {
   await host.prepareHostPath(path("dir"), "DirectoryOrCreate");
   expect(modeOf(path("dir"))).toBe("755");
   await host.prepareHostPath(path("file"), "FileOrCreate");
-  await host.prepareHostPath(path("anything"), "");
+  for (const name of ["file", "anything"]) await host.prepareHostPath(path(name), "");
+  expect(modeOf(path("anything"))).toBe("755");
   const wrong = [
     ["file", "Directory", "is not a directory"],
     ["dir", "File", "is not a file"],

@@ -193,6 +193,8 @@ async function prepareHostPath(path: string, type: string): Promise<void> {
   const refuse = (what: string) => new Error(`hostPath type check failed: ${path} is not a ${what}`);
   switch (type) {
     case "":
+      // Upstream leaves it to the container runtime, which makes a directory too.
+      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
       return;
     case "DirectoryOrCreate":
       if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
