@@ -42,7 +42,7 @@ export const tokenKey = ({ audience, expirationSeconds }: ServiceAccountTokenPro
 export function volumeContent(volume: Volume, input: VolumeContentInput): VolumeContent {
   const { pod, references } = input;
   const { fsGroup } = specOf(pod).securityContext ?? {};
-  // A token file is private. It belongs to the fsGroup, or else to the user that all containers share.
+  // A token file is private. It belongs to the fsGroup, and to the user that all containers share.
   const owner: VolumeOwner = fsGroup === undefined ? {} : { gid: fsGroup };
   const finish = (files: readonly VolumeFile[], ownerUid?: number): VolumeContent => ({
     files: fsGroup === undefined ? files : files.map((file) => ({ ...file, mode: file.mode | 0o440 })),
@@ -74,7 +74,7 @@ function projected(
   let ownerUid: number | undefined;
   const privateMode = (): number => {
     const hasGroup = specOf(pod).securityContext?.fsGroup !== undefined;
-    ownerUid = hasGroup ? undefined : sharedUser(pod);
+    ownerUid = sharedUser(pod);
     return hasGroup || ownerUid !== undefined ? 0o600 : defaultMode;
   };
   const files = sources.flatMap((source): readonly VolumeFile[] => {
