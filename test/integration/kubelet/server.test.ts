@@ -176,6 +176,13 @@ describe("exec", () => {
     expect(client.messages.map((each) => new TextDecoder().decode(each))).toEqual(["1", `1${btoa("echo a\n")}`]);
   });
 
+  test("takes a long command", async () => {
+    const word = "a".repeat(50_000);
+    const client = await open(path(["echo", word]), ["v5.channel.k8s.io"]);
+    await client.closed;
+    expect(channel(client, 1)).toBe(`echo ${word}\n`);
+  });
+
   test("reports the exit code", async () => {
     const client = await open(path(["fail"]), ["v5.channel.k8s.io"]);
     await client.closed;

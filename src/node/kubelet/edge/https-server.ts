@@ -17,6 +17,9 @@ import type { KubeletApi } from "../server/routes.ts";
 import type { Session } from "../server/session.ts";
 import { peerOf } from "./peer.ts";
 
+/** The command of an exec is in the URL. The API server takes 64 KiB, which can grow when it encodes them again. */
+const maxHeaderSize = 256 * 1024;
+
 export interface KubeletServerOptions extends KubeletTls {
   readonly world: World;
   readonly api: KubeletApi;
@@ -75,7 +78,7 @@ export async function serveKubelet(options: KubeletServerOptions): Promise<Kubel
     };
   };
   const server = createServer(
-    { ...secureContext(options), requestCert: true, rejectUnauthorized: false },
+    { ...secureContext(options), requestCert: true, rejectUnauthorized: false, maxHeaderSize },
     (incoming, outgoing) =>
       void answer(clientOf(incoming.socket), incoming, outgoing).catch((error: unknown) => {
         world.log.warn("kubelet request failed", { path: incoming.url, error });
