@@ -7,10 +7,10 @@ import { anything, define, definition, startCustomCluster, thing, things, versio
 const { storageVersionMigrations, customResourceDefinitions } = resourceReferences;
 const group = "migration.example.com";
 
-async function migrate(cluster: TestCluster, resource: string): Promise<string> {
+async function migrate(cluster: TestCluster, resource: string, ofGroup = group): Promise<string> {
   await cluster.client.create(storageVersionMigrations, {
     metadata: { name: resource },
-    spec: { resource: { group, resource } },
+    spec: { resource: { group: ofGroup, resource } },
   });
   const migrations = cluster.informers.informer(storageVersionMigrations);
   const outcome = () =>
@@ -40,5 +40,13 @@ test("a migration writes all objects in the new storage version, so that the old
     Array(25).fill(true),
   );
   expect((await setVersions("v2")).status?.storedVersions).toEqual(["v2"]);
-  expect(await migrate(cluster, "others")).toBe("Failed");
+});
+
+test("a migration waits for the definition of its resource, and fails for a resource that is not stored", async () => {
+  await using cluster = await startCustomCluster();
+  const early = migrate(cluster, "things");
+  // The controller takes one migration after the other, so it has seen the early one when this one has failed.
+  expect(await migrate(cluster, "tokenreviews", "authentication.k8s.io")).toBe("Failed");
+  await define(cluster, definition(group, [version("v1", anything)]));
+  expect(await early).toBe("Succeeded");
 });

@@ -8,7 +8,7 @@ import {
   discoverResources,
   resourceReferences,
 } from "../../../api/client/index.ts";
-import { formatTime, isConditionTrue, isReason, type KubeObject, setCondition } from "../../../api/index.ts";
+import { formatTime, isConditionTrue, isReason, type KubeObject, parseTime, setCondition } from "../../../api/index.ts";
 import type { StorageVersionMigration } from "../../../api/types/storagemigration.v1.ts";
 import { defineController } from "../controller.ts";
 import { supports } from "../shared/served-kinds.ts";
@@ -17,6 +17,9 @@ import { ifFound, unlessChanged, writeStatus } from "../shared/writes.ts";
 const { storageVersionMigrations: migrations, customResourceDefinitions: definitions } = resourceReferences;
 const pageSize = 500;
 const writesAtOnce = 10;
+/** A migration may be applied together with the definition of its resource, which takes a moment to be served. */
+const definitionWaitMs = 60_000;
+const definitionPollMs = 1_000;
 
 export const storageVersionMigrator = defineController({
   name: "storage-version-migrator-controller",
@@ -53,14 +56,16 @@ export const storageVersionMigrator = defineController({
       async reconcile(migration) {
         const is = (type: string) => isConditionTrue(migration.status?.conditions, type);
         if (is("Succeeded") || is("Failed")) return undefined;
-        // The write of the condition wakes the key again.
-        if (!is("Running")) return report(migration, "Running");
         const { group, resource: plural } = migration.spec!.resource;
         const { resources } = await discoverResources(client);
         const kind = resources.find((each) => each.group === (group ?? "") && each.plural === plural);
+        const ageMs = world.clock.now() - (parseTime(migration.metadata.creationTimestamp) ?? 0);
+        if (!kind && ageMs < definitionWaitMs) return { requeueAfterMs: definitionPollMs };
         if (!kind || !supports(kind, "list", "patch")) {
           return report(migration, "Failed", "the server has no such resource that can be listed and patched");
         }
+        // The write of the condition wakes the key again.
+        if (!is("Running")) return report(migration, "Running");
         try {
           await migrate(client, kind);
         } catch (error) {
