@@ -36,7 +36,9 @@ export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
 export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
 export { classOfResource, deviceResources } from "./kinds/core/v1/pod/device-resources.ts";
-export { aggregateRequests, qosClass } from "./kinds/core/v1/pod/resources.ts";
+export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
+export { withHeldResources } from "./kinds/core/v1/pod/held-resources.ts";
+export { aggregateRequests, hasPodLevelResources, qosClass } from "./kinds/core/v1/pod/resources.ts";
 export {
   deviceFinalizer,
   isClaimToBeMade,

@@ -166,8 +166,12 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, question: 
   const next = addAmounts(used, requested);
   const growing = new Set([...requested].flatMap(([name, { nanos }]) => (nanos > 0n ? [name] : [])));
   const exceeded = exceedingNames(onlyNames(next, growing), hard);
-  if (exceeded.size === 0) return { type: "room", used: next };
+  if (exceeded.size === 0 || isPodStatusUpdate(question)) return { type: "room", used: next };
   const text = (amounts: Amounts) => amountsText(onlyNames(amounts, exceeded));
   const why = `exceeded quota: ${metadata.name}, requested: ${text(requested)}, used: ${text(used)}, limited: ${text(hard)}`;
   return { type: "refused", why };
 }
+
+/** A kubelet that reports what a pod holds is never refused. The amount is in use already. */
+const isPodStatusUpdate = ({ counted: { group, plural, object }, old }: QuotaRequest): boolean =>
+  group === "" && plural === "pods" && old !== undefined && old.metadata.generation === object.metadata.generation;

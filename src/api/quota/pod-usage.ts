@@ -1,4 +1,5 @@
 /** What a pod uses of a ResourceQuota, and which requests and limits a quota requires. */
+import { withHeldResources } from "../kinds/core/v1/pod/held-resources.ts";
 import { aggregateResources, type ResourceList } from "../kinds/core/v1/pod/resources.ts";
 import { addQuantities, parseQuantity, zeroQuantity, type Quantity } from "../meta/quantity.ts";
 import { parseTime } from "../meta/time.ts";
@@ -13,7 +14,8 @@ export function podUsage(pod: Pod, nowMs: number): Amounts {
   const usage = new Map([["count/pods", one]]);
   if (hasEnded(pod, nowMs)) return usage;
   usage.set("pods", one);
-  return addAmounts(usage, named(podAmounts(pod, "requests"), podAmounts(pod, "limits")));
+  const held = { ...pod, spec: withHeldResources(pod) };
+  return addAmounts(usage, named(podAmounts(held, "requests"), podAmounts(held, "limits")));
 }
 
 function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {

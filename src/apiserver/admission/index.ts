@@ -20,6 +20,7 @@ import { namespaceLifecycle } from "./plugins/namespace-lifecycle.ts";
 import { nodeRestriction } from "./plugins/node-restriction.ts";
 import { ownerReferencesPermissionEnforcement } from "./plugins/owner-references-permission-enforcement.ts";
 import { persistentVolumeClaimResize } from "./plugins/persistent-volume-claim-resize.ts";
+import { podResizeValidator } from "./plugins/pod-resize.ts";
 import { podSecurity } from "./plugins/pod-security/plugin.ts";
 import { podTopologyLabels } from "./plugins/pod-topology-labels.ts";
 import { priority } from "./plugins/priority.ts";
@@ -63,6 +64,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     externalIpRanges(context.externalIpRanges),
     podTopologyLabels(context),
     replaceBeforeEviction(context),
+    podResizeValidator(context),
     rbacEscalation(context),
     paramAccess(context),
     deviceRequests(context),

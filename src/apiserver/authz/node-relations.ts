@@ -1,5 +1,5 @@
 /** Finds the objects that the pods of a node refer to, in the watch cache. Looks only at pods of this node. */
-import type { Gateway, ReferenceGrant, ResourceDefinition } from "../../api/index.ts";
+import { mirrorAnnotation, type Gateway, type ReferenceGrant, type ResourceDefinition } from "../../api/index.ts";
 import type { PersistentVolumeClaim, Pod } from "../../api/types/core.v1.ts";
 import type { Ingress } from "../../api/types/networking.v1.ts";
 import type { ResourceSlice } from "../../api/types/resource.v1.ts";
@@ -25,8 +25,6 @@ export interface NodeRelationsSource {
   readonly gateways: () => readonly Gateway[];
   readonly grants: () => readonly ReferenceGrant[];
 }
-
-const mirrorAnnotation = "kubernetes.io/config.mirror";
 
 export function followNodeRelations(source: NodeRelationsSource): NodeRelations {
   const { podDefinition, pods, claims, attachments, slices, ingresses, gateways, grants } = source;

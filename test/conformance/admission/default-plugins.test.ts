@@ -9,7 +9,6 @@ import upstream from "../../testdata/upstream.json";
 const absent: Readonly<Record<string, string>> = {
   NodeDeclaredFeatureValidator: "the kubelet does not write status.declaredFeatures",
   PodGroupProtection: "upstream has PodGroups off by default; here a PodGroup can be deleted while pods belong to it",
-  PodResizeValidator: "the subresource pods/resize is not served",
   ResourceQuota: "quotas are charged in the transaction that writes the object (apiserver/registry/quota.ts)",
 };
 

@@ -7,6 +7,7 @@ import {
   type ClusterImage,
   forbidden,
   type KubeObject,
+  mirrorAnnotation,
   readRequestedCertificate,
   semanticallyEqual,
   workerImagePrefix,
@@ -42,7 +43,6 @@ function refusal({ definition }: AdmissionRequest, name: string, why: string): A
 const keyOf = ({ group, plural }: { readonly group: string; readonly plural: string }): string =>
   group === "" ? plural : `${plural}.${group}`;
 
-const mirrorAnnotation = "kubernetes.io/config.mirror";
 const quoted = (text: string): string => JSON.stringify(text);
 
 const checkPod: Check = (request, node, context) => {

@@ -2,14 +2,13 @@
  * ServiceAccount: every pod gets a ServiceAccount of its namespace and, unless that is switched off, a volume with its
  * token.
  */
-import { forbidden } from "../../../api/index.ts";
+import { mirrorAnnotation, forbidden } from "../../../api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "../../../api/types/core.v1.ts";
 import { cloneJson } from "../../../lib/base/index.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
 
 const mountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
 const volumePrefix = "kube-api-access-";
-const mirrorAnnotation = "kubernetes.io/config.mirror";
 /** One hour and seven seconds: upstream marks the tokens of automatic volumes with this odd value. */
 const tokenExpirationSeconds = 3607;
 const fileMode = 0o644;

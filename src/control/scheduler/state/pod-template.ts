@@ -122,7 +122,9 @@ function statusInputs({ spec, status }: Pod): unknown {
   const resizing = findCondition(status.conditions, "PodResizePending")?.reason;
   const held = resizedOf(spec?.containers, status.containerStatuses);
   const heldByInit = resizedOf(spec?.initContainers, status.initContainerStatuses);
-  return mappings || resizing || held || heldByInit ? [mappings, resizing, held, heldByInit] : undefined;
+  const heldByPod = spec?.resources && status.resources && [status.resources.requests, status.allocatedResources];
+  const isAny = mappings || resizing || held || heldByInit || heldByPod;
+  return isAny ? [mappings, resizing, held, heldByInit, heldByPod] : undefined;
 }
 
 /**

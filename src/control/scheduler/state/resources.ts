@@ -6,8 +6,9 @@ import {
   quantityMilliValue,
   quantityValue,
   type Quantity,
+  withHeldResources,
 } from "../../../api/index.ts";
-import type { Container, ContainerStatus, Pod, PodSpec } from "../../../api/types/core.v1.ts";
+import type { Container, Pod, PodSpec } from "../../../api/types/core.v1.ts";
 
 /** CPU in thousandths, everything else in whole units. */
 export type Resources = ReadonlyMap<string, number>;
@@ -62,38 +63,10 @@ function withAssumptions(container: Container): Container {
   return { ...container, resources: { ...container.resources, requests } };
 }
 
-/**
- * During a resize (KEP-1287) a container holds the larger of its requests and of what the kubelet has allocated. If the
- * resize is infeasible, only what is allocated counts.
- */
+/** A resize that the kubelet calls infeasible takes no room. */
 function withAllocated(pod: Pod): PodSpec {
-  const spec = pod.spec ?? { containers: [] };
-  const { containerStatuses = [], initContainerStatuses = [] } = pod.status ?? {};
-  const statuses = new Map([...containerStatuses, ...initContainerStatuses].map((each) => [each.name, each]));
-  if (![...statuses.values()].some(holdsResources)) return spec;
   const pending = findCondition(pod.status?.conditions, "PodResizePending");
-  const isInfeasible = pending?.status === "True" && pending.reason === "Infeasible";
-  const held = (container: Container): Container => {
-    const status = statuses.get(container.name);
-    if (!status || !holdsResources(status)) return container;
-    const lists = [status.resources?.requests, status.allocatedResources];
-    const requests = largest(isInfeasible ? lists : [container.resources?.requests, ...lists]);
-    return { ...container, resources: { ...container.resources, requests } };
-  };
-  return { ...spec, containers: spec.containers.map(held), initContainers: (spec.initContainers ?? []).map(held) };
-}
-
-function holdsResources({ resources, allocatedResources }: ContainerStatus): boolean {
-  return resources?.requests !== undefined || allocatedResources !== undefined;
-}
-
-function largest(lists: readonly (ResourceList | undefined)[]): Record<string, string> {
-  const most: Record<string, string> = {};
-  for (const [name, text] of lists.flatMap((list) => Object.entries(list ?? {}))) {
-    const known = most[name];
-    if (known === undefined || parseQuantity(known).nanos < parseQuantity(text).nanos) most[name] = text;
-  }
-  return most;
+  return withHeldResources(pod, { isWantedIgnored: pending?.status === "True" && pending.reason === "Infeasible" });
 }
 
 export function add(to: Map<string, number>, amounts: Resources, sign: 1 | -1 = 1): void {

@@ -15,7 +15,9 @@ import type { Pod, PodCondition, PodSpec, PodStatus } from "../../../types/core.
 import { validatePodAnnotations } from "./pod/annotations.ts";
 import { podColumns } from "./pod/columns.ts";
 import { defaultPod } from "./pod/defaults.ts";
+import { defaultPodLevelResources } from "./pod/pod-level-resources.ts";
 import { qosClass } from "./pod/resources.ts";
+import { ephemeralContainersSubresource, resizeSubresource } from "./pod/subresources.ts";
 import { validateImageSpace } from "./pod/validate-containers.ts";
 import { validatePodSpec } from "./pod/validate-spec.ts";
 import { validatePodStatusUpdate, validatePodUpdate } from "./pod/validate-update.ts";
@@ -33,18 +35,20 @@ export const pods = defineResource<Pod>({
   subresources: [
     { name: "attach", kind: "PodAttachOptions", verbs: ["create", "get"] },
     { name: "binding", kind: "Binding", verbs: ["create"] },
+    ephemeralContainersSubresource(validate),
     { name: "eviction", kind: "Eviction", group: "policy", version: "v1", verbs: ["create"] },
     { name: "exec", kind: "PodExecOptions", verbs: ["create", "get"] },
     { name: "log", kind: "Pod", verbs: ["get"] },
     { name: "portforward", kind: "PodPortForwardOptions", verbs: ["create", "get"] },
     proxySubresource("PodProxyOptions"),
+    resizeSubresource(validate),
     statusSubresource("Pod"),
   ],
   hasGeneration: true,
   isSameForAllNames,
   defaults: defaultPod,
   prepareForCreate,
-  prepareForUpdate: separateStatus.prepareForUpdate,
+  prepareForUpdate,
   prepareForStatusUpdate,
   resetFields: { status: ["metadata.deletionTimestamp", "metadata.ownerReferences"] },
   validate,
@@ -72,6 +76,7 @@ function isSameForAllNames({ spec }: Pod): boolean {
 }
 
 function prepareForCreate(pod: Pod, context: StrategyContext): void {
+  if (pod.spec) defaultPodLevelResources(pod.spec);
   const status = { phase: "Pending", qosClass: qosClass(pod.spec ?? ({} as PodSpec)) } as PodStatus;
   if (pod.spec?.schedulingGates?.length) {
     const gated: PodCondition = {
@@ -83,6 +88,12 @@ function prepareForCreate(pod: Pod, context: StrategyContext): void {
     status.conditions = setCondition(undefined, gated, formatTime(context.nowMs));
   }
   pod.status = status;
+}
+
+/** Clients that do not know pod-level resources leave them out. */
+function prepareForUpdate(next: Pod, old: Pod): void {
+  separateStatus.prepareForUpdate(next, old);
+  if (next.spec && !next.spec.resources && old.spec?.resources) next.spec.resources = old.spec.resources;
 }
 
 /** Kubelets write the status. They must not change the owners of a pod or the time of its deletion. */

@@ -1,13 +1,16 @@
 /** The rules for annotations with a meaning: mirror pods, deletion cost, fences, and seccomp and AppArmor profiles. */
 import { forbiddenField, invalidValue } from "../../../../meta/status.ts";
 import type { FieldError } from "../../../../meta/status.ts";
-import type { PodSpec } from "../../../../types/core.v1.ts";
+import type { Pod, PodSpec } from "../../../../types/core.v1.ts";
 import { fenceAnnotation, parseFence } from "./fence.ts";
 import { validateLocalDescendingPath } from "./paths.ts";
 
 type Annotations = Readonly<Record<string, string>> | undefined;
 
-const mirror = "kubernetes.io/config.mirror";
+/** Marks the API object that shows a static pod. The value is the uid that the pod has on its node. */
+export const mirrorAnnotation = "kubernetes.io/config.mirror";
+export const isMirrorPod = ({ metadata }: Pod): boolean => metadata.annotations?.[mirrorAnnotation] !== undefined;
+
 const deletionCost = "controller.kubernetes.io/pod-deletion-cost";
 const seccompPod = "seccomp.security.alpha.kubernetes.io/pod";
 const seccompContainer = "container.seccomp.security.alpha.kubernetes.io/";
@@ -17,7 +20,7 @@ export function validatePodAnnotations(annotations: Annotations, spec: PodSpec, 
   const errors: FieldError[] = [];
   for (const [key, value] of Object.entries(annotations ?? {})) {
     const field = `${path}[${key}]`;
-    if (key === mirror && !spec.nodeName) {
+    if (key === mirrorAnnotation && !spec.nodeName) {
       errors.push(invalidValue(field, value, "must set spec.nodeName if mirror pod annotation is set"));
     } else if (key === deletionCost && !isInt32(value)) {
       errors.push(invalidValue(field, value, "must be a 32bit integer"));
@@ -36,7 +39,7 @@ export function validatePodAnnotationUpdate(next: Annotations, old: Annotations,
   const errors: FieldError[] = [];
   // A node without connection to the cluster would use the old fence, and the controller that replaces the pod the new one.
   const names = new Map([
-    [mirror, "mirror pod annotation"],
+    [mirrorAnnotation, "mirror pod annotation"],
     [fenceAnnotation, "the fence of a pod"],
   ]);
   const isFixed = (key: string): boolean => names.has(key) || key.startsWith(appArmorContainer);

@@ -15,9 +15,8 @@ import type {
   VolumeSource,
   DownwardAPIVolumeFile,
 } from "../../../../types/core.v1.ts";
-import { formatQuantity } from "../../../../meta/quantity.ts";
 import { defaultClaimSpec } from "../claim.ts";
-import { aggregateRequests, isHugePages, normalizeQuantityField, normalizeResourceList } from "./resources.ts";
+import { normalizeQuantityField, normalizeResourceList } from "./resources.ts";
 
 const defaultSchedulerName = "default-scheduler";
 const defaultGracePeriodSeconds = 30;
@@ -33,7 +32,6 @@ export function defaultPod(pod: Pod): void {
     requestsFromLimits(container.resources);
     if (spec.hostNetwork) hostPortsFromContainerPorts(container);
   }
-  defaultPodLevelRequests(spec);
   spec.enableServiceLinks ??= true;
 }
 
@@ -173,20 +171,6 @@ function normalizeResources(resources: ResourceRequirements | undefined): void {
 function requestsFromLimits(resources: ResourceRequirements | undefined): void {
   if (!resources?.limits) return;
   resources.requests = { ...resources.limits, ...resources.requests };
-}
-
-/** Missing pod-level requests are the sum of the containers' requests, or else the pod's limits (KEP-2837). */
-function defaultPodLevelRequests(spec: PodSpec): void {
-  const limits = spec.resources?.limits;
-  if (!spec.resources || !limits || Object.keys(limits).length === 0) return;
-  const requests = { ...spec.resources.requests };
-  for (const [name, quantity] of aggregateRequests(spec)) {
-    if (name === "cpu" || name === "memory") requests[name] ??= formatQuantity(quantity);
-  }
-  for (const [name, limit] of Object.entries(limits)) {
-    if (name === "cpu" || name === "memory" || isHugePages(name)) requests[name] ??= limit;
-  }
-  if (Object.keys(requests).length > 0) spec.resources.requests = requests;
 }
 
 /** In the network of the host, host port and container port are the same. */

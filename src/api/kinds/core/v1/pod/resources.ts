@@ -236,6 +236,9 @@ function raise(peak: Map<string, Quantity>, name: string, quantity: Quantity): v
   if (!old || compareQuantities(old, quantity) < 0) peak.set(name, quantity);
 }
 
+export const hasPodLevelResources = ({ resources }: PodSpec): boolean =>
+  resources !== undefined && Object.keys({ ...resources.requests, ...resources.limits }).length > 0;
+
 export type QosClass = "Guaranteed" | "Burstable" | "BestEffort";
 
 /**
@@ -243,8 +246,8 @@ export type QosClass = "Guaranteed" | "Burstable" | "BestEffort";
  * or limits. If the pod has pod-level resources, only these count.
  */
 export function qosClass(spec: PodSpec): QosClass {
-  const holders: readonly ResourceRequirements[] = spec.resources
-    ? [spec.resources]
+  const holders: readonly ResourceRequirements[] = hasPodLevelResources(spec)
+    ? [spec.resources!]
     : [...(spec.initContainers ?? []), ...(spec.containers ?? [])].map((container) => container.resources ?? {});
   let asks = false;
   let guaranteed = true;

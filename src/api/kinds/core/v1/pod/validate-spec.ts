@@ -10,7 +10,7 @@ import {
 } from "../../../../meta/checks.ts";
 import { validateLabels } from "../../../../meta/labels.ts";
 import { checkDns1123SubdomainWithUnderscore, checkRange } from "../../../../meta/names.ts";
-import { compareQuantities, formatQuantity, tryParseQuantity, zeroQuantity } from "../../../../meta/quantity.ts";
+import { compareQuantities, formatQuantity, tryParseQuantity } from "../../../../meta/quantity.ts";
 import { duplicate, forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
 import type { FieldError } from "../../../../meta/status.ts";
 import type { ObjectMeta } from "../../../../types/meta.v1.ts";
@@ -152,11 +152,11 @@ function validatePodResources(spec: PodSpec, path: string): FieldError[] {
   if (!resources) return [];
   const errors: FieldError[] = [];
   if (resources.claims)
-    errors.push(forbiddenField(`${path}.claims`, "claims cannot be set for Resources at pod-level"));
+    errors.push(forbiddenField(`${path}.claims`, "claims may not be set for Resources at pod-level"));
   errors.push(...validateResources(resources, path, { podLevel: true }));
   for (const [name, needed] of aggregateRequests(spec)) {
-    const requested = tryParseQuantity(resources.requests?.[name] ?? "0") ?? zeroQuantity;
-    if (compareQuantities(needed, requested) <= 0) continue;
+    const requested = tryParseQuantity(resources.requests?.[name] ?? "");
+    if (!requested || compareQuantities(needed, requested) <= 0) continue;
     const detail = `must be greater than or equal to aggregate container requests of ${formatQuantity(needed)}`;
     errors.push(invalidValue(`${path}.requests[${name}]`, formatQuantity(requested), detail));
   }

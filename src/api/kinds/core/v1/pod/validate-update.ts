@@ -233,7 +233,11 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
       errors.push(forbiddenField(`status.${list}[${index}].state`, detail));
     }
   };
+  const restartsAll = [...specOf.values()].some(({ restartPolicyRules }) =>
+    restartPolicyRules?.some(({ action }) => action === "RestartAllContainers"),
+  );
   const mayRestart = (status: ContainerStatus): boolean => {
+    if (restartsAll) return true;
     const container = specOf.get(status.name);
     const own = container?.restartPolicy ?? policy;
     if (own === "Always" || isSidecar(container) || (container?.restartPolicyRules?.length ?? 0) > 0) return true;

@@ -1,0 +1,42 @@
+/** What a pod holds while it is being resized (KEP-1287): the scheduler and quotas must not give that away. */
+import { parseQuantity } from "../../../../meta/quantity.ts";
+import type { Container, ContainerStatus, Pod, PodSpec, ResourceRequirements } from "../../../../types/core.v1.ts";
+import { hasPodLevelResources, type ResourceList } from "./resources.ts";
+
+type Reported = Pick<ContainerStatus, "allocatedResources" | "resources">;
+
+/**
+ * The spec with, for each amount, the largest of what is wanted, what the kubelet has allocated and what is in force.
+ * `isWantedIgnored`: the kubelet will never allocate what the spec wants.
+ */
+export function withHeldResources({ spec, status }: Pod, { isWantedIgnored = false } = {}): PodSpec {
+  if (spec === undefined) return { containers: [] };
+  const statuses = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])];
+  if (statuses.length === 0) return spec;
+  const held = (wanted: ResourceRequirements | undefined, reported: Reported | undefined) => {
+    if (!reported?.allocatedResources && !reported?.resources?.requests && !reported?.resources?.limits) return wanted;
+    const counted = isWantedIgnored ? undefined : wanted;
+    return {
+      ...wanted,
+      requests: largest([counted?.requests, reported.resources?.requests, reported.allocatedResources]),
+      limits: largest([counted?.limits, reported.resources?.limits]),
+    };
+  };
+  const byName = new Map(statuses.map((each) => [each.name, each]));
+  const ofContainer = (each: Container) => ({ ...each, resources: held(each.resources, byName.get(each.name)) });
+  return {
+    ...spec,
+    containers: spec.containers.map(ofContainer),
+    initContainers: (spec.initContainers ?? []).map(ofContainer),
+    resources: hasPodLevelResources(spec) ? held(spec.resources, status) : undefined,
+  };
+}
+
+function largest(lists: readonly (ResourceList | undefined)[]): ResourceList {
+  const most: ResourceList = {};
+  for (const [name, text] of lists.flatMap((list) => Object.entries(list ?? {}))) {
+    const known = most[name];
+    if (known === undefined || parseQuantity(known).nanos < parseQuantity(text).nanos) most[name] = text;
+  }
+  return most;
+}

@@ -1,0 +1,83 @@
+/** The two subresources that change the spec of a pod that exists: `ephemeralcontainers` and `resize`. */
+import { cloneJson } from "../../../../../lib/base/index.ts";
+import { describeDifferences, semanticallyEqual } from "../../../../meta/equality.ts";
+import { type FieldError, forbiddenField } from "../../../../meta/status.ts";
+import type { Container, Pod, PodSpec } from "../../../../types/core.v1.ts";
+import { keepField, statusVerbs, type Subresource } from "../../../resource-definition.ts";
+import { isMirrorPod } from "./annotations.ts";
+import { defaultPod } from "./defaults.ts";
+import { defaultPodLevelResources } from "./pod-level-resources.ts";
+import { validateResize } from "./validate-resize.ts";
+
+/** The rules for every pod. */
+type ValidatePod = (pod: Pod) => FieldError[];
+/** Takes from the spec of the request what the subresource may change. May change `kept`, a copy of the old spec. */
+type Merge = (given: PodSpec, kept: PodSpec) => PodSpec;
+
+export const ephemeralContainersSubresource = (validate: ValidatePod): Subresource => ({
+  ...specSubresource("ephemeralcontainers", withEphemeralContainers),
+  validateUpdate: (next, old) => [...validate(next), ...validateEphemeralUpdate(next, old)],
+});
+
+export const resizeSubresource = (validate: ValidatePod): Subresource => ({
+  ...specSubresource("resize", withResources),
+  validateUpdate: (next, old) => [...validate(next), ...validateResize(next, old)],
+});
+
+const specSubresource = (name: string, merge: Merge): Subresource => ({
+  name,
+  kind: "Pod",
+  verbs: statusVerbs,
+  prepareForUpdate: (next, old) => keepAllButSpec(next, old, merge),
+  resetFields: ["status", ...keptMetadata.map((field) => `metadata.${field}`)],
+});
+
+const keptMetadata = ["annotations", "finalizers", "labels", "ownerReferences"] as const;
+
+function keepAllButSpec(next: Pod, old: Pod, merge: Merge): void {
+  // Mutating admission may have added fields without their defaults.
+  defaultPod(next);
+  next.spec = merge(next.spec!, cloneJson(old.spec!));
+  keepField(next, old, "status");
+  for (const field of keptMetadata) keepField(next.metadata, old.metadata, field);
+}
+
+function withEphemeralContainers(given: PodSpec, kept: PodSpec): PodSpec {
+  keepField(kept, given, "ephemeralContainers");
+  return kept;
+}
+
+/** Ephemeral containers can only be added (KEP-277). */
+function validateEphemeralUpdate(next: Pod, old: Pod): FieldError[] {
+  if (isMirrorPod(old)) return [forbiddenField("", "static pods do not support ephemeral containers")];
+  const path = "spec.ephemeralContainers";
+  const byName = new Map(next.spec?.ephemeralContainers?.map((each) => [each.name, each]));
+  return (old.spec?.ephemeralContainers ?? []).flatMap((before) => {
+    const after = byName.get(before.name);
+    const existing = `existing ephemeral containers ${JSON.stringify(before.name)}`;
+    if (!after) return [forbiddenField(path, `${existing} may not be removed`)];
+    if (semanticallyEqual(after, before)) return [];
+    const differences = describeDifferences(before, after, path).join("\n");
+    return [forbiddenField(path, `${existing} may not be changed\n${differences}`)];
+  });
+}
+
+function withResources(given: PodSpec, kept: PodSpec): PodSpec {
+  kept.containers = resized(given.containers ?? [], kept.containers);
+  if (given.initContainers?.length || kept.initContainers?.length) {
+    kept.initContainers = resized(given.initContainers ?? [], kept.initContainers ?? []);
+  }
+  if (given.resources) kept.resources = given.resources;
+  defaultPodLevelResources(kept);
+  return kept;
+}
+
+/** A list with other names is returned as it is, and validation refuses it. */
+function resized(given: Container[], kept: Container[]): Container[] {
+  if (given.length !== kept.length || given.some(({ name }, index) => name !== kept[index]!.name)) return given;
+  for (const [index, container] of kept.entries()) {
+    keepField(container, given[index]!, "resources");
+    keepField(container, given[index]!, "resizePolicy");
+  }
+  return kept;
+}

@@ -1,0 +1,43 @@
+/** PodResizeValidator: refuses a resize that the pod's node could not hold even if it were empty. */
+import {
+  ApiError,
+  forbidden,
+  parseQuantity,
+  podAmounts,
+  quantityMilliValue,
+  quantityValue,
+} from "../../../api/index.ts";
+import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
+
+const pods = { group: "", resource: "pods" };
+
+export function podResizeValidator(context: PluginContext): AdmissionPlugin {
+  return {
+    name: "PodResizeValidator",
+    operations: ["UPDATE"],
+    matches: forResource(pods, "resize"),
+    validate({ object, old, name }) {
+      const pod = object as Pod;
+      const nodeName = pod.spec?.nodeName;
+      if (!nodeName || pod.metadata.generation === old!.metadata.generation) return;
+      const node = context.get({ group: "", resource: "nodes" }, { namespace: "", name: nodeName }) as Node | undefined;
+      if (!node) throw forbidden(pods, name, `node "${nodeName}" not found`);
+      const lacks = lacksOf(pod, node);
+      if (lacks.length === 0) return;
+      const { status } = forbidden(pods, name, `node didn't have enough allocatable resources: ${lacks.join("; ")}`);
+      // Autoscalers look for this cause, and evict the pod instead.
+      throw new ApiError({ ...status, details: { ...status.details, causes: [{ reason: "NodeCapacity" }] } });
+    },
+  };
+}
+
+function lacksOf(pod: Pod, node: Node): string[] {
+  const requests = podAmounts(pod, "requests");
+  return ["cpu", "memory"].flatMap((name) => {
+    const [requested, allocatable] = [requests.get(name), parseQuantity(node.status?.allocatable?.[name] ?? "0")];
+    if (!requested || requested.nanos <= allocatable.nanos) return [];
+    const amountOf = name === "cpu" ? quantityMilliValue : quantityValue;
+    return [`${name}, requested: ${amountOf(requested)}, allocatable: ${amountOf(allocatable)}`];
+  });
+}
