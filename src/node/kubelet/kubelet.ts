@@ -164,19 +164,23 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       await Promise.all([nodeAgent.start(), services.synced, pods.synced]);
       if (isStopped) return;
       // Pods that were admitted before a restart come first. New ones get the room that is left.
-      for (const pod of pods.list()) if (pod.status?.startTime) workers.accept(pod);
+      const listed = [...pods.list()];
+      await workers.restore(listed.filter(({ status }) => status?.startTime));
       await workers.removeOrphans(new Set([...pods.list()].map((pod) => pod.metadata.uid!)));
       await parts.images.start();
       parts.storage.start();
       unsubscribe.push(
         pods.subscribe((change) => {
-          if (change.type === "deleted") return workers.get(change.object.metadata.uid)?.remove();
+          if (change.type === "deleted") return workers.remove(change.object.metadata.uid!);
           // The informer missed the deletion: another pod has the same name now.
           const isOther = change.type === "updated" && change.old.metadata.uid !== change.object.metadata.uid;
-          if (isOther) workers.get(change.old.metadata.uid)?.remove();
+          if (isOther) workers.remove(change.old.metadata.uid!);
           workers.accept(change.object);
         }),
       );
+      // Pods that were deleted before the subscription.
+      const present = new Set([...pods.list()].map(({ metadata }) => metadata.uid));
+      for (const { metadata } of listed) if (!present.has(metadata.uid)) workers.remove(metadata.uid!);
     },
     async stop() {
       isStopped = true;
@@ -259,7 +263,7 @@ function createParts(options: KubeletOptions) {
       else events.container(pod, container, "Warning", "Unhealthy", `${probe} failed: ${output}`);
     },
   });
-  const onWritten = (pod: Pod) => workers.get(pod.metadata.uid)?.update(pod);
+  const onWritten = (pod: Pod) => workers.get(pod.metadata.uid) && workers.accept(pod);
   const statuses = createStatusWriter({ world, client, onWritten });
   const fences = new Fences({
     ...{ log: world.log, client, runtime },
@@ -275,8 +279,9 @@ function createParts(options: KubeletOptions) {
   });
   const logRoot = options.logDirectory ?? `${directory}/logs`;
   const logs = createPodLogs(host, logRoot);
+  const features = () => hostInfo!.runtimeVersion;
   const startContainer = createContainerStarter({
-    ...{ world, runtime, host, events, images, volumes, devices, references, names, podDirectory, logs },
+    ...{ world, runtime, host, events, images, volumes, devices, references, names, podDirectory, logs, features },
     services: () => services.list(),
     nodeMemoryBytes: () => hostInfo?.machine.memoryBytes ?? 0,
     defaultSeccomp: (options.seccompDefault ?? true) ? "runtimeDefault" : "unconfined",
@@ -284,7 +289,8 @@ function createParts(options: KubeletOptions) {
   const workers: PodWorkers = new PodWorkers({
     ...{ world, client, runtime, runtimeCache, host, events, probes, volumes, devices, images, references, statuses },
     ...{ names, podsDirectory, podDirectory, facts, startContainer },
-    ...{ logRoot, logs },
+    ...{ logRoot, logs, features },
+    node: () => nodeAgent.node,
     admitToNetwork: options.admitToNetwork ?? (() => Promise.resolve(undefined)),
     machineDns: () => hostInfo!.dns,
     pidsLimit: () => hostInfo!.podPidsLimit,

@@ -1,11 +1,11 @@
 /** Translates pods and containers to the configuration of the runtime. Pure. */
-import { fenceAfterMs } from "../../../api/index.ts";
+import { aggregateRequests, fenceAfterMs, isSidecar, quantityValue, zeroQuantity } from "../../../api/index.ts";
 import type { Container, Pod, SeccompProfile, SecurityContext } from "../../../api/types/core.v1.ts";
 import type {
   ContainerConfig,
-  ContainerResources,
   ContainerSecurity,
   DnsConfig,
+  ImageMount,
   ImageStatus,
   Mount,
   SandboxConfig,
@@ -16,7 +16,9 @@ import { ContainerConfigError } from "./container-config-error.ts";
 import type { EnvironmentVariable } from "./environment.ts";
 import { Expander } from "./expansion.ts";
 import { containerHashAnnotation } from "../pod/plan.ts";
-import { containerHash, describePod, milli, qosClassOf, specOf, units } from "../pod/pod-spec.ts";
+import { containerHash, describePod, qosClassOf, specOf, units } from "../pod/pod-spec.ts";
+import { roundAnnotation } from "../pod/rounds.ts";
+import { containerCgroupOf, containerSizeOf, podCgroupOf, sizeAnnotation, sizesOf } from "../resize/sizes.ts";
 
 /** After a restart, the kubelet finds the containers of a pod by these labels. */
 export const podLabels = (pod: Pod): Record<string, string> => ({
@@ -66,19 +68,24 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     dns: dnsConfigOf(pod, names, machineDns),
     portMappings,
     labels: { ...pod.metadata.labels, ...podLabels(pod) },
-    annotations: {},
+    annotations: sizeAnnotations(pod, sizesOf(pod)),
     hostNetwork: spec.hostNetwork ?? false,
     hostPid: spec.hostPID ?? false,
     hostIpc: spec.hostIPC ?? false,
     hostUsers: spec.hostUsers ?? true,
     shareProcessNamespace: spec.shareProcessNamespace ?? false,
     cgroupParent: cgroupParentOf(pod),
+    resources: podCgroupOf(pod),
     pidsLimit,
     sysctls: Object.fromEntries(sysctls),
     isFenced: fenceAfterMs(pod) !== undefined,
     logDirectory: podLogDirectory(logRoot, pod),
   };
 }
+
+/** A BestEffort pod cannot be resized. */
+const sizeAnnotations = (pod: Pod, size: unknown): Record<string, string> =>
+  qosClassOf(pod) === "BestEffort" ? {} : { [sizeAnnotation]: JSON.stringify(size) };
 
 /** Guaranteed pods have no cgroup of their class, as in upstream. */
 function cgroupParentOf(pod: Pod): string {
@@ -91,9 +98,13 @@ export interface ContainerConfigInput {
   readonly pod: Pod;
   readonly container: Container;
   readonly attempt: number;
+  /** See rounds.ts. */
+  readonly round: number;
   readonly image: ImageStatus;
   readonly env: readonly EnvironmentVariable[];
   readonly mounts: readonly Mount[];
+  readonly imageMounts: readonly ImageMount[];
+  readonly targetContainerId: string | undefined;
   /** What the devices of the container need, except their mounts, which `mounts` contains. */
   readonly injection: Omit<DeviceInjection, "mounts">;
   readonly nodeMemoryBytes: number;
@@ -103,6 +114,7 @@ export interface ContainerConfigInput {
 
 export function containerConfigOf(input: ContainerConfigInput): ContainerConfig {
   const { pod, container, attempt, env, injection } = input;
+  const size = containerSizeOf(pod, container);
   const values = new Map(env.map(({ name, value }) => [name, value]));
   const expander = new Expander();
   const expanded = (texts: readonly string[] | undefined) =>
@@ -116,37 +128,24 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
     workingDirectory: container.workingDir ?? "",
     env: [...env, ...injection.env],
     mounts: input.mounts,
+    imageMounts: input.imageMounts,
+    targetContainerId: input.targetContainerId,
+    stopSignal: container.lifecycle?.stopSignal,
     devices: injection.devices,
     hooks: injection.hooks,
     labels: { ...podLabels(pod), "io.kubernetes.container.name": container.name! },
     annotations: {
       [containerHashAnnotation]: containerHash(container),
       "io.kubernetes.container.restartCount": String(attempt),
+      ...(input.round > 0 ? { [roundAnnotation]: String(input.round) } : {}),
+      ...sizeAnnotations(pod, size),
     },
-    resources: containerResources(pod, container, input.nodeMemoryBytes),
+    resources: { ...containerCgroupOf(size), oomScoreAdj: oomScoreAdj(input), pidsLimit: 0 },
     security: containerSecurity(pod, container, input),
     stdin: container.stdin ?? false,
     stdinOnce: container.stdinOnce ?? false,
     tty: container.tty ?? false,
     logPath: `${container.name}/${attempt}.log`,
-  };
-}
-
-const cpuPeriodUs = 100_000;
-const sharesMin = 2;
-const quotaUsMin = 1000;
-
-export function containerResources(pod: Pod, container: Container, nodeMemoryBytes: number): ContainerResources {
-  const { requests = {}, limits = {} } = container.resources ?? {};
-  const cpuRequest = milli(requests.cpu ?? limits.cpu);
-  const cpuLimit = milli(limits.cpu);
-  return {
-    cpuShares: Math.max(sharesMin, Math.floor((cpuRequest * 1024) / 1000)),
-    cpuQuotaUs: cpuLimit === 0 ? 0 : Math.max(quotaUsMin, Math.floor((cpuLimit * cpuPeriodUs) / 1000)),
-    cpuPeriodUs,
-    memoryLimitBytes: units(limits.memory),
-    oomScoreAdj: oomScoreAdj(pod, units(requests.memory ?? limits.memory), nodeMemoryBytes),
-    pidsLimit: 0,
   };
 }
 
@@ -156,13 +155,27 @@ const systemCriticalPriority = 2_000_000_000;
  * BestEffort containers are killed first, Guaranteed ones last. Burstable ones come between, the later the more memory
  * they request.
  */
-function oomScoreAdj(pod: Pod, requestBytes: number, nodeMemoryBytes: number): number {
+function oomScoreAdj({ pod, container, nodeMemoryBytes }: ContainerConfigInput): number {
   if ((specOf(pod).priority ?? 0) >= systemCriticalPriority) return -997;
   const qos = qosClassOf(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
-  const adjust = 1000 - Math.floor((1000 * requestBytes) / Math.max(1, nodeMemoryBytes));
+  const adjust = 1000 - Math.floor((1000 * protectedBytes(pod, container)) / Math.max(1, nodeMemoryBytes));
   return Math.min(999, Math.max(3, adjust));
+}
+
+/**
+ * The container's request, and its part of the pod-level request that no container has claimed. A sidecar is not killed
+ * before all app containers are.
+ */
+function protectedBytes(pod: Pod, container: Container): number {
+  const spec = specOf(pod);
+  const requestOf = ({ resources }: Pick<Container, "resources">) => units(resources?.requests?.memory);
+  const isInit = spec.initContainers?.some(({ name }) => name === container.name);
+  const least = isInit && isSidecar(container) ? Math.min(...spec.containers.map(requestOf)) : 0;
+  const claimed = Number(quantityValue(aggregateRequests(spec).get("memory") ?? zeroQuantity));
+  const count = spec.containers.length + (spec.initContainers?.length ?? 0);
+  return Math.max(requestOf(container), least) + Math.floor(Math.max(0, requestOf(spec) - claimed) / count);
 }
 
 const defaultMaskedPaths = [
@@ -198,6 +211,9 @@ function containerSecurity(
       `seccomp profile ${JSON.stringify(seccomp.localhostProfile)}: localhost profiles are not supported by this node`,
     );
   }
+  // Admission has not seen ephemeral containers.
+  if (own.appArmorProfile?.type === "Localhost")
+    throw new ContainerConfigError("this node applies no AppArmor profiles");
   if (own.runAsNonRoot ?? ofPod.runAsNonRoot) verifyNonRoot(pod, container, runAsUser, image);
   const ofVolumes = ofPod.fsGroup === undefined ? [] : [ofPod.fsGroup];
   const groups = [...(ofPod.supplementalGroups ?? []), ...ofVolumes, ...injection.groups];
@@ -208,6 +224,7 @@ function containerSecurity(
     ...(runAsUser === undefined ? {} : { runAsUser }),
     ...(runAsGroup === undefined ? {} : { runAsGroup }),
     supplementalGroups: [...new Set(groups)],
+    ...(ofPod.supplementalGroupsPolicy === "Strict" ? { hasStrictGroups: true } : {}),
     addCapabilities: (own.capabilities?.add ?? []).map(bareCapability),
     dropCapabilities: (own.capabilities?.drop ?? []).map(bareCapability),
     seccomp: privileged ? "unconfined" : seccomp === undefined ? defaultSeccomp : seccompOf(seccomp),

@@ -1,12 +1,14 @@
 /** Takes one container from nothing to running: image, configuration, create, start, postStart hook. */
-import type { Container, Pod, Service } from "../../../api/types/core.v1.ts";
+import type { Container, EphemeralContainer, Pod, Service } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
 import {
   type ContainerSecurity,
+  type ContainerStatus,
   type ImageStatus,
   type Mount,
   type Runtime,
   RuntimeError,
+  type RuntimeVersion,
 } from "../../runtime/index.ts";
 import type { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -15,11 +17,14 @@ import { specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHandler } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
+import { imageMountOf } from "../volumes/mounts.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { containerConfigOf } from "./container-config.ts";
+import { checkMountsSupported, imageVolumeMountsOf } from "./container-mounts.ts";
 import { type ClusterNames, hostsFileOf } from "./dns.ts";
 import type { DownwardFacts } from "./downward-api.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
+import { readEnvFiles } from "./env-file.ts";
 import { environmentOf } from "./environment.ts";
 import { type ImageManager, isStartFailure, rejectedOnAbort } from "./images.ts";
 import type { PodLogs } from "./pod-logs.ts";
@@ -28,6 +33,7 @@ import { terminationMessageFile } from "./termination-message.ts";
 export interface ContainerStarterOptions {
   readonly world: World;
   readonly runtime: Runtime;
+  readonly features: () => RuntimeVersion;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
   readonly images: ImageManager;
@@ -46,7 +52,10 @@ export interface StartRequest {
   readonly pod: Pod;
   readonly container: Container;
   readonly attempt: number;
+  readonly round: number;
   readonly sandboxId: string;
+  /** Of all containers of the pod. */
+  readonly instances: readonly ContainerStatus[];
   readonly leftover?: string;
   readonly facts: DownwardFacts;
   /** Resolves before the container may start, or with the reason why it must not. */
@@ -70,7 +79,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   async function start(request: StartRequest): Promise<StartFailure | undefined> {
     const { pod, container, signal } = request;
     await references.synced(pod.metadata.uid!);
-    const image = await images.ensure({ pod, container, references: references.in(pod.metadata.namespace!), signal });
+    const image = await ensureImages(request);
     if (signal.aborted) return undefined;
     if (isStartFailure(image)) return image;
 
@@ -97,6 +106,19 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     return undefined;
   }
 
+  /** Resolves with the container's own image, after those of its volumes are present, too. */
+  async function ensureImages({ pod, container, signal }: StartRequest): Promise<ImageStatus | StartFailure> {
+    const common = { pod, references: references.in(pod.metadata.namespace!), signal };
+    const sources = options.features().imageMounts
+      ? imageVolumeMountsOf(pod, container).map(({ source }) => source)
+      : [];
+    for (const { reference: image, pullPolicy: imagePullPolicy } of new Set(sources)) {
+      const result = await images.ensure({ ...common, container: { name: container.name, image, imagePullPolicy } });
+      if (isStartFailure(result)) return result;
+    }
+    return images.ensure({ ...common, container });
+  }
+
   function creationFailed(request: StartRequest, error: unknown): StartFailure {
     if (error instanceof RuntimeError && (error.type === "NotRunning" || error.type === "NotFound")) {
       // The sandbox is gone. The plan makes a new one, and failures are forgotten then.
@@ -121,21 +143,26 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
 
   /** Resolves with the id of the container. */
   async function create(request: StartRequest, image: ImageStatus): Promise<string> {
-    const { pod, container, attempt, sandboxId, leftover, facts } = request;
+    const { pod, container, attempt, round, sandboxId, leftover, facts } = request;
+    const features = options.features();
+    checkMountsSupported(pod, container, features);
     const env = environmentOf({
       pod,
       container,
       references: references.in(pod.metadata.namespace!),
       services: options.services(),
       facts,
+      files: await readEnvFiles(host, container, (name) => volumes.directoryOf(pod, name)),
     });
+    const imageMounts = imageVolumeMountsOf(pod, container).map((each) => imageMountOf(each, env));
     const injection = await options.devices.injectionFor(pod, container);
-    const own = [...(await volumes.mountsOf(pod, container, env)), ...injection.mounts];
+    const own = [...(await volumes.mountsOf(pod, container, env, features)), ...injection.mounts];
     const mounts = [...own, ...(await kubeletMounts(request, own))];
     const nodeMemoryBytes = options.nodeMemoryBytes();
     const { defaultSeccomp } = options;
     const config = containerConfigOf({
-      ...{ pod, container, attempt, image, env, mounts, injection },
+      ...{ pod, container, attempt, round, image, env, mounts, imageMounts, injection },
+      targetContainerId: targetOf(request),
       ...{ nodeMemoryBytes, defaultSeccomp },
     });
     if (leftover !== undefined) await runtime.removeContainer(leftover);
@@ -194,4 +221,13 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       return fail(request, "create", "RunContainerError", error);
     }
   };
+}
+
+/** The container whose processes an ephemeral container sees. In a shared process namespace it sees all anyway. */
+function targetOf({ pod, container, instances }: StartRequest): string | undefined {
+  const { targetContainerName: name } = container as EphemeralContainer;
+  if (!name || specOf(pod).shareProcessNamespace || specOf(pod).hostPID) return undefined;
+  const target = instances.find((each) => each.name === name && each.state === "running");
+  if (!target) throw new ContainerConfigError(`target container "${name}" is not running`);
+  return target.id;
 }

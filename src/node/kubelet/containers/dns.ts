@@ -15,10 +15,12 @@ export function hostnameOf(pod: Pod): string {
   return hostnameOverride || hostname || pod.metadata.name!.slice(0, hostnameMax).replace(/[-.]+$/, "");
 }
 
-/** `hostname.subdomain.namespace.svc.domain`; undefined for a pod without a subdomain. */
+/** `hostname.subdomain.namespace.svc.domain`; undefined for a pod without a subdomain or with `hostnameOverride`. */
 export function fqdnOf(pod: Pod, { clusterDomain }: ClusterNames): string | undefined {
-  const { subdomain } = specOf(pod);
-  return subdomain ? `${hostnameOf(pod)}.${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}` : undefined;
+  const { subdomain, hostnameOverride } = specOf(pod);
+  return subdomain && !hostnameOverride
+    ? `${hostnameOf(pod)}.${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}`
+    : undefined;
 }
 
 /** The limits of upstream. */

@@ -54,7 +54,7 @@ function formatMap(map: Readonly<Record<string, string>> | undefined): string {
     .join("\n");
 }
 
-/** A request or limit in units of the divisor, rounded up. Without a limit, the node's allocatable amount counts. */
+/** A request or limit in units of the divisor, rounded up. Without a limit, that of the pod or the node counts. */
 export function resourceFieldValue(
   pod: Pod,
   own: Container | undefined,
@@ -72,7 +72,7 @@ export function resourceFieldValue(
   const { limits, requests } = container.resources ?? {};
   const text =
     kind === "limits"
-      ? (limits?.[resource] ?? facts.allocatable[resource] ?? "0")
+      ? (limits?.[resource] ?? spec.resources?.limits?.[resource] ?? facts.allocatable[resource] ?? "0")
       : (requests?.[resource] ?? limits?.[resource] ?? "0");
   const value = parseQuantity(text).nanos;
   const divisor = parseQuantity(selector.divisor && selector.divisor !== "0" ? selector.divisor : "1").nanos;

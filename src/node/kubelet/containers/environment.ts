@@ -2,6 +2,7 @@
 import type { ConfigMap, Container, EnvVar, Pod, Secret, Service } from "../../../api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "./downward-api.ts";
+import { envFileKey, envFileValue } from "./env-file.ts";
 import { Expander } from "./expansion.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
@@ -18,6 +19,8 @@ export interface EnvironmentInput {
   /** All Services that this node knows of. */
   readonly services: Iterable<Service>;
   readonly facts: DownwardFacts;
+  /** Texts of env files, by `envFileKey`. Absent: none. */
+  readonly files?: ReadonlyMap<string, string>;
 }
 
 export interface EnvironmentVariable {
@@ -62,8 +65,9 @@ function envFromVariables({ pod, container, references }: EnvironmentInput): rea
   });
 }
 
-function valueFrom({ pod, container, references, facts }: EnvironmentInput, variable: EnvVar): string | undefined {
-  const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef } = variable.valueFrom!;
+function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefined {
+  const { pod, container, references, facts } = input;
+  const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef, fileKeyRef } = variable.valueFrom!;
   if (fieldRef) {
     const value = fieldValue(pod, fieldRef.fieldPath, facts);
     if (value === undefined) throw new ContainerConfigError(`unsupported fieldPath: ${fieldRef.fieldPath}`);
@@ -83,6 +87,11 @@ function valueFrom({ pod, container, references, facts }: EnvironmentInput, vari
     if (!secret) return optionalOr(optional, missing(pod, "secret", name!));
     const value = secret.data?.[key];
     return value === undefined ? optionalOr(optional, keyNotFound(pod, key, "Secret", name!)) : decodeText(value);
+  }
+  if (fileKeyRef) {
+    const { key, path, optional } = fileKeyRef;
+    const absent = new ContainerConfigError(`environment variable key "${key}" not found in file "${path}"`);
+    return envFileValue(input.files?.get(envFileKey(fileKeyRef)) ?? "", key) || optionalOr(optional, absent);
   }
   throw new ContainerConfigError(`unsupported source of environment variable ${variable.name}`);
 }

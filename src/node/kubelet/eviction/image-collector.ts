@@ -87,7 +87,7 @@ export class ImageCollector {
   async #usedImages(): Promise<ReadonlySet<string>> {
     const { runtime, pods } = this.#options;
     const used = new Set((await runtime.listContainers()).flatMap(({ imageId, image }) => [imageId, image]));
-    const named = new Set(pods().flatMap((pod) => containersOf(pod).map(({ container }) => container.image!)));
+    const named = new Set(pods().flatMap(imagesOf));
     for (const reference of named) {
       // The name may be invalid.
       const image = await runtime.images.status(reference).catch(() => undefined);
@@ -96,3 +96,8 @@ export class ImageCollector {
     return used;
   }
 }
+
+const imagesOf = (pod: Pod): readonly string[] => [
+  ...containersOf(pod).map(({ container }) => container.image!),
+  ...(pod.spec?.volumes ?? []).flatMap(({ image }) => image?.reference ?? []),
+];

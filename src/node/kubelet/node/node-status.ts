@@ -24,6 +24,13 @@ export interface NodeFacts {
 
 const imagesMax = 50;
 
+/** Upstream's schedulers and API servers look for these names before they give a node such a pod (KEP-5328). Sorted. */
+const declaredFeatures = [
+  "InPlacePodLevelResourcesVerticalScaling",
+  "InPlacePodVerticalScalingInitContainers",
+  "RestartAllContainersOnContainerExits",
+];
+
 export function nodeLabels({ nodeName, machine, labels }: NodeFacts): Record<string, string> {
   const { architecture, operatingSystem } = machine;
   return {
@@ -39,6 +46,7 @@ export function nodeLabels({ nodeName, machine, labels }: NodeFacts): Record<str
 /** Keeps the fields and conditions of other clients, and the transition times of unchanged conditions. */
 export function nodeStatus(facts: NodeFacts, previous: NodeStatus | undefined, nowMs: number): NodeStatus {
   const { machine, runtimeVersion } = facts;
+  const { userNamespaces, recursiveReadOnlyMounts, supplementalGroupsPolicy } = runtimeVersion;
   return {
     ...previous,
     // Other clients add extended resources to the status.
@@ -58,7 +66,9 @@ export function nodeStatus(facts: NodeFacts, previous: NodeStatus | undefined, n
       operatingSystem: machine.operatingSystem,
       architecture: machine.architecture,
     },
-    runtimeHandlers: [{ name: "", features: { userNamespaces: runtimeVersion.userNamespaces } }],
+    runtimeHandlers: [{ name: "", features: { userNamespaces, recursiveReadOnlyMounts } }],
+    features: { supplementalGroupsPolicy },
+    declaredFeatures,
     images: imagesOf(facts.images),
     conditions: conditionsOf(facts, previous?.conditions ?? [], nowMs),
   };

@@ -1,17 +1,24 @@
 /** Admission of pods to this node: whether there is room, and whether the node supports them. Pure. */
-import { isTolerated } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "../../../api/index.ts";
+import type { ContainerPort, Node, Pod } from "../../../api/types/core.v1.ts";
+import type { RuntimeVersion } from "../../runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import { isCritical } from "../eviction/ranking.ts";
-import { milli, podRequests, qosClassOf, specOf, units } from "./pod-spec.ts";
+import type { ResizeRefusal } from "../resize/pod-resize.ts";
+import { amountOf, podRequests, qosClassOf, specOf, units } from "./pod-spec.ts";
+import { unsupportedField } from "./supported-fields.ts";
 
-export interface AdmissionInput {
-  readonly pod: Pod;
-  /** Admitted pods that are not over. */
+export interface Room {
+  /** Admitted pods that are not over, with their allocated sizes. */
   readonly others: readonly Pod[];
   readonly allocatable: Readonly<Record<string, string>>;
+}
+
+export interface AdmissionInput extends Room {
+  readonly pod: Pod;
   /** Of the node. */
   readonly pressure: ReadonlySet<PressureCondition>;
+  readonly features: RuntimeVersion;
 }
 
 export interface Refusal {
@@ -37,44 +44,89 @@ const safeSysctls: ReadonlySet<string> = new Set([
   "net.ipv4.tcp_notsent_lowat",
 ]);
 
-export function admitPod({ pod, others, allocatable, pressure }: AdmissionInput): Refusal | undefined {
+export function admitPod(input: AdmissionInput): Refusal | undefined {
+  const { pod, others, allocatable, pressure } = input;
   if (!isAcceptedUnder(pressure, pod)) {
     return { reason: "Evicted", message: `The node had condition: [${[...pressure].join(" ")}]. ` };
   }
-  const forbidden = (specOf(pod).securityContext?.sysctls ?? []).find(({ name }) => !safeSysctls.has(name!));
-  if (forbidden) {
-    return {
-      reason: "SysctlForbidden",
-      message: `forbidden sysctl: ${JSON.stringify(forbidden.name)} not allowlisted`,
-    };
-  }
-  if (specOf(pod).os && specOf(pod).os!.name !== "linux") {
-    return { reason: "PodOSNotSupported", message: "Failed to admit pod as the OS field doesn't match node OS" };
-  }
+  const unsupported = forbiddenSysctl(pod) ?? unsupportedField(pod, input.features);
+  if (unsupported) return unsupported;
   const podsMax = units(allocatable.pods);
-  if (podsMax > 0 && others.length + 1 > podsMax) return lack("pods", 1, others.length, podsMax);
+  const isFull = podsMax > 0 && others.length >= podsMax;
+  const lack = isFull ? { name: "pods", requested: 1, used: others.length, capacity: podsMax } : lacksOf(pod, input)[0];
+  if (lack) return { reason: `OutOf${lack.name}`, message: describeLack(lack) };
+  if (!hasPortConflict(pod, others)) return undefined;
+  return failed("NodePorts", "node(s) didn't have free ports for the requested pod ports");
+}
 
-  const wanted = podRequests(pod);
-  const used = others.map(podRequests);
-  const sum = (amount: (requests: ReturnType<typeof podRequests>) => number) =>
-    used.reduce((total, each) => total + amount(each), 0);
-  const checks = [
-    { name: "cpu", want: wanted.milliCpu, use: sum(({ milliCpu }) => milliCpu), have: milli(allocatable.cpu) },
-    {
-      name: "memory",
-      want: wanted.memoryBytes,
-      use: sum(({ memoryBytes }) => memoryBytes),
-      have: units(allocatable.memory),
-    },
-    {
-      name: "ephemeral-storage",
-      want: wanted.ephemeralStorageBytes,
-      use: sum(({ ephemeralStorageBytes }) => ephemeralStorageBytes),
-      have: units(allocatable["ephemeral-storage"]),
-    },
-  ];
-  const short = checks.find(({ want, use, have }) => want > 0 && use + want > have);
-  return short && lack(short.name, short.want, short.use, short.have);
+/** What the scheduler checks, for pods that have come around it. Other taints than NoExecute only keep it away. */
+export function admitToNode(pod: Pod, node: Node): Refusal | undefined {
+  const { nodeSelector = {}, affinity, tolerations } = specOf(pod);
+  const required = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+  const isSelected = Object.entries(nodeSelector).every(([key, value]) => node.metadata.labels?.[key] === value);
+  if (!isSelected || (required && !nodeTestFromSelector(required)(node))) {
+    return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
+  }
+  const isKeptOut = node.spec?.taints?.some((each) => each.effect === "NoExecute" && !isTolerated(tolerations, each));
+  return isKeptOut ? failed("TaintToleration", "node(s) had taints that the pod didn't tolerate") : undefined;
+}
+
+/** `pod` has the sizes that it wants. */
+export function admitResize(pod: Pod, room: Room): ResizeRefusal | undefined {
+  const lacks = lacksOf(pod, room).filter(({ name }) => name === "cpu" || name === "memory");
+  const beyond = lacks.find(({ requested, capacity }) => requested > capacity);
+  if (!beyond) return lacks[0] && { reason: "Deferred", message: describeLack(lacks[0]) };
+  const message = `Node didn't have enough capacity: ${beyond.name}, requested: ${beyond.requested}, capacity: ${beyond.capacity}`;
+  return { reason: "Infeasible", message };
+}
+
+const failed = (reason: string, why: string): Refusal => ({ reason, message: `Predicate ${reason} failed: ${why}` });
+
+function forbiddenSysctl(pod: Pod): Refusal | undefined {
+  const name = specOf(pod).securityContext?.sysctls?.find(
+    (each) => !safeSysctls.has(each.name.replaceAll("/", ".")),
+  )?.name;
+  if (name === undefined) return undefined;
+  return { reason: "SysctlForbidden", message: `forbidden sysctl: ${JSON.stringify(name)} not allowlisted` };
+}
+
+interface Lack {
+  readonly name: string;
+  readonly requested: number;
+  readonly used: number;
+  readonly capacity: number;
+}
+
+/** Extended resources that the kubelet does not list are counted by others, such as the drivers of devices. */
+function lacksOf(pod: Pod, { others, allocatable }: Room): readonly Lack[] {
+  const counted = [...podRequests(pod)].filter(
+    ([name, amount]) => amount > 0 && (name in allocatable || !name.includes("/")),
+  );
+  const ofOthers = counted.length === 0 ? [] : others.map(podRequests);
+  return counted
+    .map(([name, requested]) => {
+      const used = ofOthers.reduce((sum, each) => sum + (each.get(name) ?? 0), 0);
+      return { name, requested, used, capacity: amountOf(name, parseQuantity(allocatable[name] ?? "0")) };
+    })
+    .filter(({ requested, used, capacity }) => used + requested > capacity);
+}
+
+const describeLack = ({ name, requested, used, capacity }: Lack): string =>
+  `Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`;
+
+function hasPortConflict(pod: Pod, others: readonly Pod[]): boolean {
+  const isEverywhere = ({ hostIP }: ContainerPort) => !hostIP || hostIP === "0.0.0.0";
+  const collide = (a: ContainerPort, b: ContainerPort) =>
+    a.hostPort === b.hostPort &&
+    (a.protocol ?? "TCP") === (b.protocol ?? "TCP") &&
+    (isEverywhere(a) || isEverywhere(b) || a.hostIP === b.hostIP);
+  return hostPortsOf(pod).some((own) => others.flatMap(hostPortsOf).some((other) => collide(own, other)));
+}
+
+function hostPortsOf(pod: Pod): readonly ContainerPort[] {
+  const { containers, initContainers = [] } = specOf(pod);
+  const ports = [...containers, ...initContainers.filter(isSidecar)].flatMap((each) => each.ports ?? []);
+  return ports.filter(({ hostPort }) => hostPort);
 }
 
 /**
@@ -87,8 +139,3 @@ function isAcceptedUnder(pressure: ReadonlySet<PressureCondition>, pod: Pod): bo
   const taint = { key: "node.kubernetes.io/memory-pressure", effect: "NoSchedule" } as const;
   return qosClassOf(pod) !== "BestEffort" || isTolerated(specOf(pod).tolerations, taint);
 }
-
-const lack = (name: string, requested: number, used: number, capacity: number): Refusal => ({
-  reason: `OutOf${name}`,
-  message: `Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`,
-});

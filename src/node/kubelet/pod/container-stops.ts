@@ -23,6 +23,8 @@ const killingMessage: Readonly<Record<Exclude<StopReason, "SandboxGone">, (name:
   StartupProbeFailed: (name) => `Container ${name} failed startup probe, will be restarted`,
   LivenessProbeFailed: (name) => `Container ${name} failed liveness probe, will be restarted`,
   SpecChanged: (name) => `Container ${name} definition changed, will be restarted`,
+  Resized: (name) => `Container ${name} resize requires restart`,
+  RoundEnded: (name) => `Stopping container ${name}, because all containers of the pod are restarted`,
   PodTerminating: (name) => `Stopping container ${name}`,
 };
 
@@ -57,6 +59,7 @@ export class ContainerStops {
     if (reason === "SandboxGone") return runtime.stopContainer(containerId, 0);
     const container = findContainer(pod, name)?.container ?? { name };
     events.container(pod, container, "Normal", "Killing", killingMessage[reason](name));
+    if (reason === "RoundEnded") return runtime.stopContainer(containerId, 0);
     await this.#runPreStop(pod, container, containerId);
     await this.#stopNow(containerId);
   }

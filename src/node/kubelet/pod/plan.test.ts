@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Container, Pod, PodSpec } from "../../../api/types/core.v1.ts";
 import type { ContainerStatus, SandboxStatus } from "../../runtime/index.ts";
+import { notResized } from "../resize/pod-resize.ts";
 import { isLive, planPod, type PodAction, type PodPlan, type PodView, startingKey, type VolumesState } from "./plan.ts";
 import { podStatusOf } from "./pod-status.ts";
 import type { LastStart } from "./start-history.ts";
@@ -34,7 +35,8 @@ class Machine {
   view(busy: ReadonlySet<string> = new Set()): PodView {
     const { nowMs, pod, termination, sandboxes, containers, volumes, lastStarts } = this;
     const probes = () => ({ started: true, ready: true });
-    return { nowMs, pod, termination, sandboxes, containers, busy, volumes, lastStarts, sandboxRetryAtMs: 0, probes };
+    const unused = { sandboxRetryAtMs: 0, isFinished: false, round: 0, resize: notResized, replaced: new Map() };
+    return { nowMs, pod, termination, sandboxes, containers, busy, volumes, lastStarts, probes, ...unused };
   }
 
   plan(): PodPlan {
@@ -75,6 +77,7 @@ class Machine {
       view,
       plan,
       runtimeName: "test",
+      features: { recursiveReadOnlyMounts: true },
       hostIps: ["192.0.2.1"],
       acceptedAtMs: 0,
       terminationMessages: new Map(),
@@ -174,6 +177,8 @@ function describe_(action: PodAction): string {
     case "stopSandbox":
     case "removeSandbox":
       return `${action.type === "stopSandbox" ? "stop" : "remove"} sandbox ${action.sandboxId}`;
+    case "resize":
+      return "resize";
     case "setUpVolumes":
       return "set up volumes";
     case "tearDownVolumes":

@@ -18,13 +18,16 @@
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "../../../api/types/core.v1.ts";
 import { parseTime } from "../../../api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "../../runtime/index.ts";
-import { type Backoff, decideRestart } from "./restart-backoff.ts";
+import type { ResizeView } from "../resize/pod-resize.ts";
+import { roundOf } from "./rounds.ts";
+import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";
 import type { LastStart } from "./start-history.ts";
 import { formatGoDuration } from "../duration.ts";
 import {
   containerHash,
   containersOf,
   describePod,
+  findContainer,
   graceSecondsOf,
   isTerminalPhase,
   type ContainerWithRole,
@@ -34,12 +37,17 @@ import {
 
 export interface PodView {
   readonly nowMs: number;
+  /** With the sizes that are allocated. */
   readonly pod: Pod;
+  /** An earlier plan has found the pod finished. The exits of its sidecars change nothing about that. */
+  readonly isFinished: boolean;
   /** Set once the pod must terminate: deleted, gone from the API, or failed by the kubelet. */
   readonly termination: Termination | undefined;
   /** Newest attempt first. */
   readonly sandboxes: readonly SandboxStatus[];
   readonly containers: readonly ContainerStatus[];
+  /** See rounds.ts. */
+  readonly round: number;
   /** Keys of actions that are under way. */
   readonly busy: ReadonlySet<string>;
   readonly volumes: VolumesState;
@@ -48,6 +56,9 @@ export interface PodView {
   /** By container name. */
   readonly lastStarts: ReadonlyMap<string, LastStart>;
   readonly probes: (containerId: string) => ProbeResult;
+  readonly resize: ResizeView;
+  /** By id: the instances that the kubelet has stopped in order to start them again, whatever their exit code. */
+  readonly replaced: ReadonlyMap<string, StopReason>;
 }
 
 export interface Termination {
@@ -81,12 +92,15 @@ export type PodAction =
   | { readonly type: "runSandbox"; readonly key: "sandbox"; readonly attempt: number }
   | { readonly type: "stopSandbox"; readonly key: "sandbox"; readonly sandboxId: string }
   | { readonly type: "removeSandbox"; readonly key: string; readonly sandboxId: string }
+  /** Shares the key with starts: a new container must fit into the limits of the pod. */
+  | { readonly type: "resize"; readonly key: "start" }
   | {
       readonly type: "startContainer";
       readonly key: "start";
       readonly sandboxId: string;
       readonly target: ContainerWithRole;
       readonly attempt: number;
+      readonly round: number;
       /** Id of an instance of this attempt that was created but never ran. */
       readonly leftover?: string;
       /** In force for the next restart. */
@@ -103,10 +117,17 @@ export type PodAction =
   | { readonly type: "removeContainer"; readonly key: string; readonly containerId: string };
 
 /**
- * `SandboxGone`: the container died with its sandbox, only the runtime still shows it. It gets neither a hook nor time.
+ * `SandboxGone`: the container died with its sandbox, only the runtime still shows it. It gets neither a hook nor time,
+ * and neither does a container whose round has ended.
  */
 export type StopReason =
-  "SandboxGone" | "StartupProbeFailed" | "LivenessProbeFailed" | "SpecChanged" | "PodTerminating";
+  | "SandboxGone"
+  | "StartupProbeFailed"
+  | "LivenessProbeFailed"
+  | "SpecChanged"
+  | "Resized"
+  | "RoundEnded"
+  | "PodTerminating";
 
 export interface PodPlan {
   readonly actions: readonly PodAction[];
@@ -133,7 +154,7 @@ const previousInstancesKept = 1;
 export function planPod(view: PodView): PodPlan {
   const builder = new PlanBuilder(view);
   if (view.termination) planTermination(builder, view.termination.deadlineMs);
-  else if (isTerminalPhase(view.pod.status?.phase)) planFinish(builder);
+  else if (view.isFinished || isTerminalPhase(view.pod.status?.phase)) planFinish(builder);
   else if (!isOutOfTime(builder)) planRunning(builder);
   return builder.plan();
 }
@@ -147,6 +168,17 @@ const stopKey = ({ id }: Pick<ContainerStatus, "id">): string => `stop:${id}`;
 
 export const isLive = (container: ContainerStatus): boolean =>
   container.state === "running" || container.state === "unknown";
+
+/** Whether a container is started again after this instance has exited. */
+export function isRestarted(view: PodView, target: ContainerWithRole, exited: ContainerStatus): boolean {
+  if (target.role === "ephemeral") return false;
+  return (
+    shouldRestart(view.pod, target, exited.exitCode) || view.replaced.has(exited.id) || isOfEndedRound(view, exited)
+  );
+}
+
+export const isOfEndedRound = ({ pod, round }: PodView, instance: ContainerStatus): boolean =>
+  roundOf(instance) < round && findContainer(pod, instance.name)?.role !== "ephemeral";
 
 class PlanBuilder {
   readonly view: PodView;
@@ -210,7 +242,8 @@ function planRunning(builder: PlanBuilder): void {
   const sandbox = view.sandboxes[0];
   if (hasEndedForGood(view) || hasFailedInit(view)) return planFinish(builder);
   if (sandbox?.state !== "ready") {
-    for (const container of view.containers.filter(isLive)) stopLost(builder, container);
+    // The containers of a dead sandbox are dead, too, but the runtime may still list them as running.
+    for (const container of view.containers.filter(isLive)) kill(builder, container, "SandboxGone");
     planVolumes(builder);
     if (view.nowMs < view.sandboxRetryAtMs) return builder.wakeAt(view.sandboxRetryAtMs);
     return builder.push({ type: "runSandbox", key: "sandbox", attempt: sandbox ? sandbox.attempt + 1 : 0 });
@@ -219,16 +252,25 @@ function planRunning(builder: PlanBuilder): void {
   removeOldSandboxes(builder);
   removeOldInstances(builder);
   planVolumes(builder);
-  const isInitialized = hasInitialized(view.pod, instancesIn(view, sandbox.id));
+  planResize(builder);
+  const ended = view.containers.filter((each) => isLive(each) && isOfEndedRound(view, each));
+  for (const container of ended) kill(builder, container, "RoundEnded");
+  if (ended.length > 0) return;
+  const isInitialized = hasInitialized(view);
   const init = planInitContainers(builder, sandbox, isInitialized);
   if (init === "done" || isInitialized) planAppContainers(builder, sandbox);
   planEphemeralContainers(builder, sandbox);
 }
 
-/** The containers of a dead sandbox are dead, too, but the runtime may still list them as running. */
-function stopLost(builder: PlanBuilder, container: ContainerStatus): void {
-  if (!builder.isBusy(stopKey(container)))
-    builder.stop(container, { deadlineMs: builder.view.nowMs, reason: "SandboxGone" });
+function kill(builder: PlanBuilder, container: ContainerStatus, reason: "SandboxGone" | "RoundEnded"): void {
+  if (!builder.isBusy(stopKey(container))) builder.stop(container, { deadlineMs: builder.view.nowMs, reason });
+}
+
+function planResize(builder: PlanBuilder): void {
+  const { resize, nowMs } = builder.view;
+  if (resize.dueAtMs === undefined) return;
+  if (nowMs < resize.dueAtMs) builder.wakeAt(resize.dueAtMs);
+  else builder.push({ type: "resize", key: "start" });
 }
 
 function planVolumes(builder: PlanBuilder): void {
@@ -241,13 +283,13 @@ function planVolumes(builder: PlanBuilder): void {
   builder.push({ type: "setUpVolumes", key: "volumes" });
 }
 
-const instancesIn = (view: PodView, sandboxId: string): readonly ContainerStatus[] =>
+const instancesIn = (view: PodView, sandboxId: string | undefined): readonly ContainerStatus[] =>
   view.containers.filter((each) => each.sandboxId === sandboxId);
 
 /** App containers are created only after initialization, so an app container in the sandbox proves it. */
-export function hasInitialized(pod: Pod, inSandbox: readonly ContainerStatus[]): boolean {
-  const spec = specOf(pod);
-  return spec.containers.some(({ name }) => inSandbox.some((each) => each.name === name));
+export function hasInitialized(view: PodView): boolean {
+  const current = instancesIn(view, view.sandboxes[0]?.id).filter((each) => !isOfEndedRound(view, each));
+  return specOf(view.pod).containers.some(({ name }) => current.some((each) => each.name === name));
 }
 
 /** `blocked`: app containers may not start yet. */
@@ -259,12 +301,12 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
     const latest = instancesOf(inSandbox, target.container.name)[0];
     if (target.role === "sidecar") {
       planContainer(builder, sandbox, target, latest);
-      const isStarted = latest?.state === "running" && view.probes(latest.id).started && !isStarting(view, latest.name);
+      const isStarted = latest?.state === "running" && view.probes(latest.id).started && !isHooked(view, target);
       if (!isStarted && !isInitialized) return "blocked";
       continue;
     }
     if (isInitialized) continue;
-    if (latest?.state === "exited" && !shouldRestart(view.pod, target, latest.exitCode)) {
+    if (latest?.state === "exited" && !isRestarted(view, target, latest)) {
       // It succeeded: `hasFailedInit` has handled a failure that is not restarted.
       continue;
     }
@@ -274,17 +316,19 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
   return "done";
 }
 
-/** Busy from the pull of the image to the end of the postStart hook. Until then the container has not started. */
+/** Busy from the pull of the image to the end of the postStart hook. */
 export const startingKey = (name: string): string => `starting:${name}`;
 
-const isStarting = (view: PodView, name: string): boolean => view.busy.has(startingKey(name));
+/** Whether the container's postStart hook has not ended yet. */
+export const isHooked = ({ busy }: Pick<PodView, "busy">, { container }: ContainerWithRole): boolean =>
+  container.lifecycle?.postStart !== undefined && busy.has(startingKey(container.name));
 
 function planAppContainers(builder: PlanBuilder, sandbox: SandboxStatus): void {
   for (const target of containersOf(builder.view.pod)) {
     if (target.role !== "app") continue;
     // Of all sandboxes: under OnFailure a container that succeeded does not run again in a new sandbox.
     const latest = instancesOf(builder.view.containers, target.container.name)[0];
-    if (latest?.state === "exited" && !shouldRestart(builder.view.pod, target, latest.exitCode)) continue;
+    if (latest?.state === "exited" && !isRestarted(builder.view, target, latest)) continue;
     planContainer(builder, sandbox, target, latest);
   }
 }
@@ -293,7 +337,10 @@ function planEphemeralContainers(builder: PlanBuilder, sandbox: SandboxStatus): 
   for (const target of containersOf(builder.view.pod)) {
     if (target.role !== "ephemeral") continue;
     const latest = instancesOf(builder.view.containers, target.container.name)[0];
-    if (!latest || latest.state === "created") planContainer(builder, sandbox, target, latest);
+    const isNew = latest
+      ? latest.state === "created"
+      : !hasRun(reportedStatus(builder.view.pod, target.container.name));
+    if (isNew) planContainer(builder, sandbox, target, latest);
   }
 }
 
@@ -320,6 +367,7 @@ function planContainer(
     sandboxId: sandbox.id,
     target,
     attempt: latest?.state === "created" ? latest.attempt : nextAttempt(view, name),
+    round: view.round,
     ...(latest?.state === "created" ? { leftover: latest.id } : {}),
     ...(backoff ? { backoff } : {}),
   });
@@ -327,18 +375,22 @@ function planContainer(
 
 function planReplacement(builder: PlanBuilder, container: Container, running: ContainerStatus): void {
   const { view } = builder;
-  if (isStarting(view, container.name)) return;
+  if (view.busy.has(startingKey(container.name))) return;
   const { failed } = view.probes(running.id);
-  const hash = running.annotations[containerHashAnnotation];
-  const isChanged = hash !== undefined && hash !== containerHash(container);
-  if ((!failed && !isChanged) || builder.isBusy(stopKey(running))) return;
+  const change = isChanged(container, running) ? "SpecChanged" : view.resize.restarts.has(running.id) && "Resized";
+  const reason = failed ? (failed === "liveness" ? "LivenessProbeFailed" : "StartupProbeFailed") : change;
+  if (!reason || builder.isBusy(stopKey(running))) return;
   const probe = failed === "liveness" ? container.livenessProbe : failed ? container.startupProbe : undefined;
   const graceSeconds = probe?.terminationGracePeriodSeconds ?? specOf(view.pod).terminationGracePeriodSeconds ?? 30;
-  const reason = !failed ? "SpecChanged" : failed === "liveness" ? "LivenessProbeFailed" : "StartupProbeFailed";
   builder.stop(running, { deadlineMs: view.nowMs + graceSeconds * 1000, reason });
 }
 
 export const containerHashAnnotation = "io.kubernetes.container.hash";
+
+function isChanged(container: Container, { annotations }: ContainerStatus): boolean {
+  const hash = annotations[containerHashAnnotation];
+  return hash !== undefined && hash !== containerHash(container);
+}
 
 /** `wait`: the restart delay is not over. Otherwise the back-off that is in force after this start. */
 function planRestart(
@@ -349,6 +401,9 @@ function planRestart(
 ): Backoff | "wait" | undefined {
   if (latest?.state !== "exited" || role === "ephemeral") return undefined;
   const { view } = builder;
+  // The delay is for a container that would only fail in the same way again.
+  const isReplaced = isChanged(container, latest) || view.replaced.get(latest.id) === "Resized";
+  if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
   const decision = decideRestart(latest, previous, view.nowMs);
   if (decision.type === "restart") return decision.backoff;
   const delay = formatGoDuration(decision.delayMs);
@@ -363,10 +418,12 @@ function planRestart(
 export function nextAttempt(view: Pick<PodView, "pod" | "containers">, name: string): number {
   const known = instancesOf(view.containers, name)[0];
   const reported = reportedStatus(view.pod, name);
-  const everRan = reported?.state?.running ?? reported?.state?.terminated ?? reported?.lastState?.terminated;
-  const fromStatus = reported ? reported.restartCount + (everRan ? 1 : 0) : 0;
+  const fromStatus = reported ? reported.restartCount + (hasRun(reported) ? 1 : 0) : 0;
   return known ? Math.max(known.attempt + 1, reported?.restartCount ?? 0) : fromStatus;
 }
+
+const hasRun = (reported: ApiContainerStatus | undefined): boolean =>
+  Boolean(reported?.state?.running ?? reported?.state?.terminated ?? reported?.lastState?.terminated);
 
 export function reportedStatus(pod: Pod, name: string): ApiContainerStatus | undefined {
   const { status } = pod;
@@ -384,7 +441,7 @@ function hasEndedForGood(view: PodView): boolean {
     .filter(({ role }) => role === "app")
     .every((target) => {
       const latest = instancesOf(view.containers, target.container.name)[0];
-      return latest?.state === "exited" && !shouldRestart(view.pod, target, latest.exitCode);
+      return latest?.state === "exited" && !isRestarted(view, target, latest);
     });
 }
 
@@ -397,7 +454,7 @@ function hasFailedInit(view: PodView): boolean {
   const inSandbox = instancesIn(view, sandbox.id);
   return containersOf(view.pod).some((target) => {
     const latest = target.role === "init" ? instancesOf(inSandbox, target.container.name)[0] : undefined;
-    return latest?.state === "exited" && latest.exitCode !== 0 && !shouldRestart(view.pod, target, latest.exitCode);
+    return latest?.state === "exited" && latest.exitCode !== 0 && !isRestarted(view, target, latest);
   });
 }
 

@@ -6,7 +6,7 @@
 import { parseTime } from "../../../api/index.ts";
 import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
 import type { Cancel, World } from "../../../lib/base/index.ts";
-import type { DnsConfig, Runtime } from "../../runtime/index.ts";
+import type { DnsConfig, Runtime, RuntimeVersion } from "../../runtime/index.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { PodLogs } from "../containers/pod-logs.ts";
 import type { ContainerStarter } from "../containers/container-start.ts";
@@ -17,9 +17,11 @@ import type { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
+import { PodResize, type ResizeRefusal, type SavedSizes } from "../resize/pod-resize.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { ContainerStops } from "./container-stops.ts";
 import {
+  isHooked,
   planPod,
   type PodAction,
   type PodPlan,
@@ -31,6 +33,8 @@ import {
 import { describePod, findContainer, graceSecondsOf, isTerminalPhase, specOf } from "./pod-spec.ts";
 import { podStatusOf } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
+import { Replacements } from "./replacements.ts";
+import { currentRound } from "./rounds.ts";
 import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
 import { StartHistory } from "./start-history.ts";
 import { versionOf } from "./status-writer.ts";
@@ -39,6 +43,7 @@ import { versionOf } from "./status-writer.ts";
 export interface PodWorkerOptions {
   readonly world: World;
   readonly runtime: Runtime;
+  readonly features: () => RuntimeVersion;
   readonly runtimeCache: RuntimeCache;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
@@ -91,6 +96,8 @@ export class PodWorker {
   readonly #volumes: PodVolumes;
   readonly #stops: ContainerStops;
   readonly #messages: TerminationMessages;
+  readonly #resize: PodResize;
+  readonly #replacements = new Replacements();
   readonly #starts = new StartHistory();
   /** Of the newest sandbox. */
   #network: { readonly sandboxId: string; readonly admitted: Promise<string | undefined> } | undefined;
@@ -100,7 +107,11 @@ export class PodWorker {
   readonly #announcedBackoffs = new Map<string, string>();
   /** Aborted when the pod terminates, to end the starts that are under way. */
   readonly #starting = new AbortController();
+  /** As the API has it. */
+  #wanted: Pod;
+  /** With the sizes that are allocated. */
   #pod: Pod;
+  #isFinished = false;
   #failure: PodFailure | undefined;
   #termination: Termination | undefined;
   #sandboxRetryAtMs = 0;
@@ -116,9 +127,11 @@ export class PodWorker {
   #cancelTimer: Cancel = () => undefined;
   #signalDown!: () => void;
 
-  constructor(options: PodWorkerOptions, pod: Pod) {
+  constructor(options: PodWorkerOptions, pod: Pod, sizes?: SavedSizes) {
     this.#options = options;
-    this.#pod = pod;
+    this.#resize = new PodResize(options, pod, sizes);
+    this.#wanted = pod;
+    this.#pod = this.#resize.allocatedPod(pod);
     this.#uid = pod.metadata.uid!;
     this.#failure = interruptedEviction(pod);
     this.#acceptedAtMs = parseTime(pod.status?.startTime) ?? options.world.clock.now();
@@ -128,6 +141,7 @@ export class PodWorker {
     this.#stops = new ContainerStops({ ...options, podIp });
   }
 
+  /** With the sizes that are allocated. */
   get pod(): Pod {
     return this.#pod;
   }
@@ -135,9 +149,9 @@ export class PodWorker {
   /** Resolves when containers, sandbox and volumes are down for good. */
   readonly down = new Promise<void>((resolve) => (this.#signalDown = resolve));
 
-  /** Whether the pod occupies room on the node. A pod that is over, or that the kubelet failed, does not. */
+  /** Whether the pod occupies room on the node. A pod that is over or gone, or that the kubelet failed, does not. */
   get isCounted(): boolean {
-    return !this.#isRemoved && !this.#failure && !isTerminalPhase(this.#pod.status?.phase);
+    return this.#hasObject && !this.#failure && !isTerminalPhase(this.#pod.status?.phase);
   }
 
   /** The API object changed. */
@@ -146,7 +160,22 @@ export class PodWorker {
     if (versionOf(next) < versionOf(this.#pod)) return;
     const labelsOf = ({ metadata }: Pod) => JSON.stringify([metadata.labels, metadata.annotations]);
     if (labelsOf(next) !== labelsOf(this.#pod)) this.#volumes.sourcesChanged();
-    this.#pod = next;
+    this.#wanted = next;
+    this.#pod = this.#resize.allocatedPod(next);
+    this.wake();
+  }
+
+  /** Whether the pod waits for other pods to make room for its new sizes. */
+  get isDeferred(): boolean {
+    return this.#resize.isDeferred && this.isActive;
+  }
+
+  /** Allocates the sizes that the spec wants, unless `refusalOf` names a reason. */
+  allocate(refusalOf: (pod: Pod) => ResizeRefusal | undefined): void {
+    if (!this.isActive || !this.#resize.allocate(this.#wanted, refusalOf)) return;
+    this.#pod = this.#resize.allocatedPod(this.#wanted);
+    // The downward API shows the sizes.
+    this.#volumes.sourcesChanged();
     this.wake();
   }
 
@@ -238,11 +267,17 @@ export class PodWorker {
       this.#isWoken = true;
       return;
     }
+    this.#isFinished ||= plan.finished;
     this.#announceBackoffs(plan);
-    for (const action of plan.actions) this.#launch(action, found);
-    this.#report({ ...view, busy: new Set(this.#busy) }, plan);
+    for (const action of plan.actions) {
+      if (action.type === "stopContainer") this.#replacements.noteStop(view, action);
+      this.#launch(action, found);
+    }
+    const gapEndMs = this.#replacements.gapEndMs(view);
+    if (gapEndMs === undefined) this.#report({ ...view, busy: new Set(this.#busy) }, plan);
     this.#cancelTimer();
-    if (plan.wakeAtMs !== undefined) this.#wakeIn(plan.wakeAtMs - world.clock.now());
+    const wakeAtMs = Math.min(plan.wakeAtMs ?? Number.POSITIVE_INFINITY, gapEndMs ?? Number.POSITIVE_INFINITY);
+    if (Number.isFinite(wakeAtMs)) this.#wakeIn(wakeAtMs - world.clock.now());
     if (plan.terminated) this.#finish(found);
   }
 
@@ -261,18 +296,23 @@ export class PodWorker {
     this.#termination = { deadlineMs };
   }
 
-  #viewOf({ sandboxes, containers }: RuntimePod): PodView {
+  #viewOf(found: RuntimePod): PodView {
+    const { sandboxes, containers } = found;
     return {
       nowMs: this.#options.world.clock.now(),
       pod: this.#pod,
+      isFinished: this.#isFinished,
       termination: this.#termination,
       sandboxes,
       containers,
+      round: currentRound(this.#pod, containers),
       busy: new Set(this.#busy),
       volumes: this.#volumes.state,
       sandboxRetryAtMs: this.#sandboxRetryAtMs,
       lastStarts: this.#starts.byContainer,
       probes: this.#options.probes.resultOf,
+      resize: this.#resize.observe(this.#pod, found),
+      replaced: this.#replacements.byContainer,
     };
   }
 
@@ -283,6 +323,7 @@ export class PodWorker {
       view,
       plan,
       runtimeName: this.#options.runtime.name,
+      features: this.#options.features(),
       hostIps: this.#options.facts().hostIps,
       acceptedAtMs: this.#acceptedAtMs,
       terminationMessages: this.#messages.byContainer,
@@ -307,8 +348,9 @@ export class PodWorker {
     const isTerminating = this.#termination !== undefined;
     const targets = found.containers.flatMap((status): ProbeTarget[] => {
       const { id, name, state, startedAtMs } = status;
-      const container = findContainer(this.#pod, name)?.container;
-      if (!container || state !== "running" || this.#busy.has(startingKey(name))) return [];
+      const target = findContainer(this.#pod, name);
+      if (!target || state !== "running" || isHooked({ busy: this.#busy }, target)) return [];
+      const { container } = target;
       const last = reportedStatus(this.#pod, name);
       const isSame = last?.containerID?.endsWith(`//${id}`) ?? false;
       const reported = { started: isSame && last?.started === true, ready: isSame && last?.ready === true };
@@ -359,6 +401,8 @@ export class PodWorker {
         return runtime.stopSandbox(action.sandboxId);
       case "removeSandbox":
         return runtime.removeSandbox(action.sandboxId);
+      case "resize":
+        return this.#resize.actuate(this.#pod, found);
       case "startContainer":
         return this.#startContainer(action, found);
       case "removeContainer":
@@ -368,6 +412,7 @@ export class PodWorker {
 
   async #removeContainer(id: string, { containers }: RuntimePod): Promise<void> {
     this.#messages.forget(id);
+    this.#replacements.forget(id);
     await this.#options.runtime.removeContainer(id);
     const container = containers.find((each) => each.id === id);
     if (container) await this.#options.logs.removeContainer(this.#pod, container);
@@ -393,14 +438,14 @@ export class PodWorker {
   }
 
   async #startContainer(
-    { target, attempt, sandboxId, leftover, backoff }: Extract<PodAction, { type: "startContainer" }>,
+    { target, attempt, round, sandboxId, leftover, backoff }: Extract<PodAction, { type: "startContainer" }>,
     found: RuntimePod,
   ): Promise<void> {
     const failure = await this.#options.startContainer({
       pod: this.#pod,
       container: target.container,
-      attempt,
-      sandboxId,
+      ...{ attempt, round, sandboxId },
+      instances: found.containers,
       ...(leftover === undefined ? {} : { leftover }),
       facts: this.#factsOf(found),
       network: this.#admitToNetwork(sandboxId, found),

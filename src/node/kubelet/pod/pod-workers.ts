@@ -4,15 +4,17 @@
  */
 import { isReason } from "../../../api/index.ts";
 import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Node, Pod } from "../../../api/types/core.v1.ts";
 import type { ImageManager } from "../containers/images.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
+import { readSavedSizes, type SavedSizes } from "../resize/pod-resize.ts";
 import { type ReferenceCache, referencesOf } from "../volumes/configmaps-and-secrets.ts";
-import { admitPod } from "./admission.ts";
-import { isTerminalPhase } from "./pod-spec.ts";
+import { admitPod, admitResize, admitToNode, type Refusal, type Room } from "./admission.ts";
+import { isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerOptions } from "./pod-worker.ts";
 import type { StatusWriter } from "./status-writer.ts";
+import { ignoredFields } from "./supported-fields.ts";
 
 export interface PodWorkersOptions extends Omit<PodWorkerOptions, "report" | "onTerminated" | "onRemoved"> {
   readonly client: Client;
@@ -21,15 +23,19 @@ export interface PodWorkersOptions extends Omit<PodWorkerOptions, "report" | "on
   readonly images: ImageManager;
   /** Of the node. */
   readonly pressure: () => ReadonlySet<PressureCondition>;
+  /** As last read or written. It may be minutes old. */
+  readonly node: () => Node | undefined;
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
 }
 
-const deleteRetryMs = 1000;
+const retryMs = 1000;
 
 export class PodWorkers {
   readonly #options: PodWorkersOptions;
   readonly #workers = new Map<string, PodWorker>();
+  /** By uid: new pods that are admitted when the Node has been read again. */
+  readonly #waiting = new Map<string, Pod>();
   #isStopped = false;
 
   constructor(options: PodWorkersOptions) {
@@ -63,21 +69,35 @@ export class PodWorkers {
     return uid === undefined ? undefined : this.#workers.get(uid);
   }
 
+  /**
+   * Takes over the pods that an earlier kubelet has admitted. Each gets the sizes that were allocated for it, before any
+   * gets more.
+   */
+  async restore(pods: readonly Pod[]): Promise<void> {
+    const { runtimeCache } = this.#options;
+    const read = async (pod: Pod) => readSavedSizes(this.#options, pod, await runtimeCache.pod(pod.metadata.uid!));
+    const sizes = await Promise.all(pods.map(read));
+    for (const [index, pod] of pods.entries()) this.#add(pod, sizes[index]);
+    for (const pod of pods) this.accept(pod);
+  }
+
   /** The API object of a pod of this node was created or changed. */
   accept(pod: Pod): void {
     const uid = pod.metadata.uid!;
-    this.#options.references.follow(uid, referencesOf(pod));
+    if (this.#waiting.has(uid)) return void this.#waiting.set(uid, pod);
     const known = this.#workers.get(uid);
-    if (known) return known.update(pod);
-    const worker = this.#add(pod);
-    // Admission is only for new pods. A pod with a start time was admitted before the kubelet restarted.
-    const isNew = !pod.status?.startTime && !pod.metadata.deletionTimestamp && !isTerminalPhase(pod.status?.phase);
-    const rejection = isNew && this.#admit(pod);
-    if (rejection) {
-      this.#options.events.pod(pod, "Warning", rejection.reason, rejection.message);
-      worker.fail({ reason: rejection.reason, message: `Pod was rejected: ${rejection.message}` });
-    }
-    worker.wake();
+    if (known) return this.#update(known, pod);
+    const node = this.#options.node();
+    // Labels and taints of the Node may have changed since the kubelet read it.
+    if (isNew(pod) && node && admitToNode(pod, node)) void this.#startAfterReading(pod);
+    else this.#start(pod, undefined);
+  }
+
+  /** The API object of a pod is gone. */
+  remove(uid: string): void {
+    this.#waiting.delete(uid);
+    this.#workers.get(uid)?.remove();
+    this.#allocateDeferred();
   }
 
   /** Removes what is left on the node of pods that have no API object. The list of known pods must be complete. */
@@ -98,7 +118,7 @@ export class PodWorkers {
     for (const worker of this.#workers.values()) worker.stop();
   }
 
-  #add(pod: Pod): PodWorker {
+  #add(pod: Pod, sizes?: SavedSizes): PodWorker {
     const { statuses } = this.#options;
     const worker = new PodWorker(
       {
@@ -108,21 +128,68 @@ export class PodWorkers {
         onRemoved: (uid) => this.#forget(uid),
       },
       pod,
+      sizes,
     );
     this.#workers.set(pod.metadata.uid!, worker);
     return worker;
   }
 
-  #admit(pod: Pod) {
-    const { uid } = pod.metadata;
+  #update(worker: PodWorker, pod: Pod): void {
+    this.#options.references.follow(pod.metadata.uid!, referencesOf(pod));
+    worker.update(pod);
+    this.#allocate(worker);
+    this.#allocateDeferred();
+  }
+
+  #start(pod: Pod, refusalByNode: Refusal | undefined): void {
+    const { events, references, pressure, features } = this.#options;
+    references.follow(pod.metadata.uid!, referencesOf(pod));
+    const worker = this.#add(pod);
+    if (isNew(pod)) {
+      const refusal =
+        refusalByNode ?? admitPod({ pod, ...this.#roomFor(pod), pressure: pressure(), features: features() });
+      if (refusal) {
+        events.pod(pod, "Warning", refusal.reason, refusal.message);
+        worker.fail({ reason: refusal.reason, message: `Pod was rejected: ${refusal.message}` });
+      } else for (const message of ignoredFields(pod)) events.pod(pod, "Warning", "FieldIgnored", message);
+    }
+    worker.wake();
+  }
+
+  async #startAfterReading(first: Pod): Promise<void> {
+    const { world, client, facts } = this.#options;
+    const uid = first.metadata.uid!;
+    this.#waiting.set(uid, first);
+    while (this.#waiting.has(uid)) {
+      const node = await client.get(resourceReferences.nodes, { name: facts().nodeName }).catch((error: unknown) => {
+        world.log.warn("the Node cannot be read, so a pod is not admitted yet", { pod: first.metadata.name, error });
+      });
+      const pod = this.#waiting.get(uid);
+      if (!pod || this.#isStopped) return;
+      if (node) {
+        this.#waiting.delete(uid);
+        return this.#start(pod, admitToNode(pod, node));
+      }
+      await new Promise<void>((resolve) => void world.clock.after(retryMs, resolve));
+    }
+  }
+
+  #allocate(worker: PodWorker): void {
+    worker.allocate((pod) => admitResize(pod, this.#roomFor(pod)));
+  }
+
+  /** Room may have become free. Pods with a higher priority, then Guaranteed ones, get it first. */
+  #allocateDeferred(): void {
+    const rank = ({ pod }: PodWorker) => 2 * (specOf(pod).priority ?? 0) + Number(qosClassOf(pod) === "Guaranteed");
+    const deferred = [...this.#workers.values()].filter(({ isDeferred }) => isDeferred);
+    for (const worker of deferred.sort((a, b) => rank(b) - rank(a))) this.#allocate(worker);
+    // A pod that has got more of one resource may have given up some of another.
+    if (deferred.some(({ isDeferred }) => !isDeferred)) this.#allocateDeferred();
+  }
+
+  #roomFor({ metadata: { uid } }: Pod): Room {
     const others = [...this.#workers.values()].filter((each) => each.isCounted && each.pod.metadata.uid !== uid);
-    const { facts, pressure } = this.#options;
-    return admitPod({
-      pod,
-      others: others.map((each) => each.pod),
-      allocatable: facts().allocatable,
-      pressure: pressure(),
-    });
+    return { others: others.map((each) => each.pod), allocatable: this.#options.facts().allocatable };
   }
 
   /** The pod is down. Its last status is written before the object goes. */
@@ -139,7 +206,7 @@ export class PodWorkers {
         // The object is gone, or another pod has its name.
         if (isReason(error, "NotFound", "Conflict")) return;
         world.log.warn("pod not removed from the API", { pod: name, namespace, error });
-        await new Promise<void>((resolve) => void world.clock.after(deleteRetryMs, resolve));
+        await new Promise<void>((resolve) => void world.clock.after(retryMs, resolve));
       }
     }
   }
@@ -152,3 +219,7 @@ export class PodWorkers {
     statuses.forget(uid);
   }
 }
+
+/** Admission is only for new pods. A pod with a start time was admitted before the kubelet restarted. */
+const isNew = ({ metadata, status }: Pod): boolean =>
+  !status?.startTime && !metadata.deletionTimestamp && !isTerminalPhase(status?.phase);

@@ -5,6 +5,7 @@ import { isReason, semanticallyEqual } from "../../../api/index.ts";
 import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
 import type { Cancel, World } from "../../../lib/base/index.ts";
 import { type Client, resourceReferences } from "../../../api/client/index.ts";
+import { transientConditions } from "./pod-status.ts";
 
 export interface StatusWriter {
   /** Sets the status that the pod should have. Cheap if the pod has it already. */
@@ -157,5 +158,6 @@ function mergeConditions(wanted: PodStatus, current: PodStatus | undefined): Pod
     before.delete(condition.type);
     return status === condition.status ? { ...condition, lastTransitionTime } : condition;
   });
+  for (const type of transientConditions) before.delete(type);
   return { ...wanted, conditions: [...own, ...before.values()] };
 }

@@ -3,19 +3,19 @@
  * cAdvisor gives them. Pure.
  */
 import type { Pod } from "../../../api/types/core.v1.ts";
-import type { ContainerResources, DiskUsage, NetworkUsage, ResourceUsage } from "../../runtime/index.ts";
-import { containerResources } from "../containers/container-config.ts";
+import type { CgroupResources, DiskUsage, NetworkUsage, ResourceUsage } from "../../runtime/index.ts";
 import { findContainer } from "../pod/pod-spec.ts";
 import { type Family, formatFamily, formatLabels, joinLabels, type Value } from "../../../lib/base/index.ts";
+import { containerCgroupOf, containerSizeOf } from "../resize/sizes.ts";
 import type { ContainerSample, NodeSample } from "./sampler.ts";
 
 export function formatCadvisorMetrics(sample: NodeSample): string {
-  const { machine, pods } = sample;
+  const { pods } = sample;
   const containers = pods.flatMap(({ pod, containers: own }) =>
     own.map((container) => ({
       ...container,
       labels: formatLabels(labelsOf(pod, container)),
-      resources: resourcesOf(pod, container, machine.memoryBytes),
+      resources: resourcesOf(pod, container),
     })),
   );
   const ofContainers = containerFamilies.map(({ of, ...family }) =>
@@ -31,7 +31,7 @@ export function formatCadvisorMetrics(sample: NodeSample): string {
   return [...ofContainers, formatDisks(sample, containers), formatNetworks(sample), formatMachine(sample)].join("");
 }
 
-type MeasuredContainer = ContainerSample & { readonly resources: ContainerResources };
+type MeasuredContainer = ContainerSample & { readonly resources: CgroupResources };
 
 interface ContainerFamily extends Family {
   readonly of: (container: MeasuredContainer) => readonly {
@@ -49,9 +49,9 @@ function labelsOf(pod: Pod | undefined, container?: ContainerSample, id = contai
   return { ...ofContainer, namespace, pod: name };
 }
 
-function resourcesOf(pod: Pod, { status }: ContainerSample, nodeMemoryBytes: number): ContainerResources {
+function resourcesOf(pod: Pod, { status }: ContainerSample): CgroupResources {
   const found = findContainer(pod, status.name);
-  return containerResources(pod, found?.container ?? { name: status.name }, nodeMemoryBytes);
+  return containerCgroupOf(containerSizeOf(pod, found?.container ?? { name: status.name }));
 }
 
 const family =

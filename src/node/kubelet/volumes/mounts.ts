@@ -1,7 +1,8 @@
 /** The volume mounts of a container: paths on the host, with subPath resolved. */
 import type { Container, Pod, Volume, VolumeMount } from "../../../api/types/core.v1.ts";
-import type { Mount } from "../../runtime/index.ts";
+import type { ImageMount, Mount, RuntimeVersion } from "../../runtime/index.ts";
 import { ContainerConfigError } from "../containers/container-config-error.ts";
+import { type ImageVolumeMount, isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import { Expander, referencesIn } from "../containers/expansion.ts";
 import type { KubeletHost } from "../host.ts";
@@ -13,27 +14,39 @@ export interface MountsInput {
   readonly pod: Pod;
   readonly container: Container;
   readonly env: readonly EnvironmentVariable[];
+  readonly features: RuntimeVersion;
   readonly directoryOf: (volume: Volume) => string;
 }
 
-export async function mountsOf({ host, pod, container, env, directoryOf }: MountsInput): Promise<Mount[]> {
+export async function mountsOf({ host, pod, container, env, features, directoryOf }: MountsInput): Promise<Mount[]> {
   const mounts: Mount[] = [];
   for (const mount of container.volumeMounts ?? []) {
     const volume = specOf(pod).volumes?.find(({ name }) => name === mount.name);
     if (!volume)
       throw new ContainerConfigError(`cannot find volume "${mount.name}" to mount into container "${container.name}"`);
+    if (volume.image) continue;
     const root = directoryOf(volume);
     const subPath = subPathOf(mount, env);
     mounts.push({
       hostPath: subPath ? await resolveSubPath(host, root, subPath) : root,
       ...(subPath ? { isResolved: true } : {}),
-      containerPath: mount.mountPath!.startsWith("/") ? mount.mountPath! : `/${mount.mountPath}`,
+      containerPath: containerPathOf(mount),
       readOnly: mount.readOnly === true || volume.persistentVolumeClaim?.readOnly === true || isContentVolume(volume),
+      ...(isRecursiveReadOnly(mount, features) ? { isRecursiveReadOnly: true } : {}),
       propagation: propagationOf(mount.mountPropagation),
     });
   }
   return mounts;
 }
+
+export function imageMountOf({ mount, source }: ImageVolumeMount, env: readonly EnvironmentVariable[]): ImageMount {
+  const subPath = subPathOf(mount, env);
+  checkSubPath(subPath);
+  return { image: source.reference!, subPath, containerPath: containerPathOf(mount) };
+}
+
+const containerPathOf = ({ mountPath }: VolumeMount): string =>
+  mountPath.startsWith("/") ? mountPath : `/${mountPath}`;
 
 function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly EnvironmentVariable[]): string {
   if (!subPathExpr) return subPath;
@@ -43,11 +56,15 @@ function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly Env
   return new Expander().expand(subPathExpr, (name) => values.get(name));
 }
 
-async function resolveSubPath(host: KubeletHost, root: string, subPath: string): Promise<string> {
+function checkSubPath(subPath: string): void {
   if (subPath.startsWith("/"))
     throw new ContainerConfigError(`error SubPath \`${subPath}\` must not be an absolute path`);
   if (subPath.split("/").includes(".."))
     throw new ContainerConfigError(`unable to provision SubPath \`${subPath}\`: must not contain '..'`);
+}
+
+async function resolveSubPath(host: KubeletHost, root: string, subPath: string): Promise<string> {
+  checkSubPath(subPath);
   try {
     return await host.resolveBelow(root, subPath);
   } catch (error) {

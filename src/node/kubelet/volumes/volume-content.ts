@@ -114,9 +114,9 @@ function projected(
 
 /** The uid of all containers, if it is the same for all. */
 function sharedUser(pod: Pod): number | undefined {
-  const users = containersOf(pod).map(
-    ({ container }) => container.securityContext?.runAsUser ?? specOf(pod).securityContext?.runAsUser,
-  );
+  const users = containersOf(pod)
+    .filter(({ role }) => role !== "ephemeral")
+    .map(({ container }) => container.securityContext?.runAsUser ?? specOf(pod).securityContext?.runAsUser);
   return users.every((user) => user === users[0]) ? users[0] : undefined;
 }
 

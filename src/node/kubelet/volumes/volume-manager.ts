@@ -2,7 +2,7 @@
 import type { Client } from "../../../api/client/index.ts";
 import type { Container, Pod, Volume } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
-import type { Mount } from "../../runtime/index.ts";
+import type { Mount, RuntimeVersion } from "../../runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
@@ -26,7 +26,14 @@ export interface VolumeManager {
   /** The persistent volumes of the pod that are set up. */
   claimsOf(pod: Pod): readonly { readonly volume: string; readonly claim: string; readonly path: string }[];
   emptyDirsOnDisk(pod: Pod): readonly { readonly name: string; readonly path: string }[];
-  mountsOf(pod: Pod, container: Container, env: readonly EnvironmentVariable[]): Promise<readonly Mount[]>;
+  mountsOf(
+    pod: Pod,
+    container: Container,
+    env: readonly EnvironmentVariable[],
+    features: RuntimeVersion,
+  ): Promise<readonly Mount[]>;
+  /** On the host. The pod must have a volume of that name. */
+  directoryOf(pod: Pod, volumeName: string): string;
 }
 
 export interface VolumeManagerOptions {
@@ -51,6 +58,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     `${options.podDirectory(pod.metadata.uid!)}/volumes/kubernetes.io~${pluginOf(volume)}/${volume.name}`;
 
   async function setUpVolume(pod: Pod, volume: Volume, facts: DownwardFacts): Promise<void> {
+    // The runtime mounts images.
+    if (volume.image) return;
     const path = directoryOf(pod, volume);
     if (volume.hostPath) return host.prepareHostPath(volume.hostPath.path!, volume.hostPath.type ?? "");
     if (volume.emptyDir) {
@@ -117,8 +126,13 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       (specOf(pod).volumes ?? [])
         .filter(({ emptyDir }) => emptyDir && emptyDir.medium !== "Memory")
         .map((volume) => ({ name: volume.name!, path: directoryOf(pod, volume) })),
-    mountsOf: (pod, container, env) =>
-      mountsOf({ host, pod, container, env, directoryOf: (volume) => directoryOf(pod, volume) }),
+    directoryOf: (pod, name) =>
+      directoryOf(
+        pod,
+        specOf(pod).volumes!.find((each) => each.name === name)!,
+      ),
+    mountsOf: (pod, container, env, features) =>
+      mountsOf({ host, pod, container, env, features, directoryOf: (volume) => directoryOf(pod, volume) }),
   };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Step } from "./steps.ts";
-import { cpuWeight, detectCgroups, v1Settings, v2Settings } from "./edge/cgroup.ts";
+import { cpuWeight, detectCgroups, updateSettings, v1Settings, v2Settings } from "./edge/cgroup.ts";
 import { decodeExitStatus } from "./exit-status.ts";
 import { type ContainerPlan, describeFailure, planContainer, planExec } from "./plan.ts";
 import { findMissing, type HostFacts } from "./edge/agent/preflight.ts";
@@ -180,6 +180,11 @@ describe("control groups", () => {
       "memory.swap.max": "0",
       "memory.oom.group": "1",
       "pids.max": "9",
+    });
+    expect(written(updateSettings(2, { ...resources, cpuQuotaUs: 0, memoryLimitBytes: 0 }))).toEqual({
+      "cpu.max": "max",
+      "memory.max": "max",
+      "cpu.weight": String(cpuWeight(resources.cpuShares)),
     });
     expect([2, 1024, 262144].map(cpuWeight)).toEqual([1, 39, 10000]);
   });

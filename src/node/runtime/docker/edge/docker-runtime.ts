@@ -14,7 +14,7 @@ import {
   createCgroup,
   detectCgroups,
   removeCgroup,
-  updateCgroup,
+  updatePodCgroup,
 } from "../../embedded/edge/cgroup.ts";
 import { readNodeStats } from "../../edge/node-stats.ts";
 import {
@@ -173,7 +173,7 @@ class DockerRuntime implements Runtime {
     if (!this.#cgroups) return;
     const { cgroupParent } = await this.#configOf(id);
     createCgroup(this.#cgroups, cgroupParent);
-    updateCgroup(this.#cgroups, cgroupParent, resources);
+    updatePodCgroup(this.#cgroups, cgroupParent, resources);
   }
 
   fenceClockMs(): number {

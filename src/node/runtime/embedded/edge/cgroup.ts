@@ -4,8 +4,8 @@
  * Which one: a controller is used where it is mounted. `detect` reads that once; everything else follows from the
  * layout.
  */
-import { existsSync, mkdirSync, openSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { type CgroupResources, type ContainerResources, RuntimeError } from "../../types.ts";
 import { kill } from "../../../../lib/linux/edge/index.ts";
 
@@ -69,6 +69,23 @@ export function updateCgroup(layout: CgroupLayout, path: string, resources: Cgro
   } catch (error) {
     throw new RuntimeError("UpdateFailed", `cannot set the limits of ${path}: ${(error as Error).message}`, error);
   }
+}
+
+/**
+ * As `updateCgroup`, for the group of a pod. The group of its QoS class gets the weight of all its pods together, so that
+ * these compete with Guaranteed pods, which have no such group, by their requests.
+ */
+export function updatePodCgroup(layout: CgroupLayout, path: string, resources: CgroupResources): void {
+  updateCgroup(layout, path, resources);
+  const mountPoint = layout.mounts[layout.version === 1 ? "cpu" : "unified"];
+  const qosClass = basename(dirname(path));
+  if (mountPoint === undefined || (qosClass !== "burstable" && qosClass !== "besteffort")) return;
+  const [file, least, most] = layout.version === 1 ? ["cpu.shares", 2, 262_144] : ["cpu.weight", 1, 10_000];
+  const parent = join(mountPoint, dirname(path));
+  const pods = qosClass === "burstable" ? readdirSync(parent).filter((name) => name.startsWith("pod")) : [];
+  const sum = pods.reduce((total, name) => total + Number(readIfExists(join(parent, name, file))), 0);
+  const value = String(Math.min(most, Math.max(least, sum)));
+  writeSettings(layout, dirname(path), [{ controller: "cpu", file, value, optional: true }]);
 }
 
 /** Unlike the settings of a new group, these also lift limits. */

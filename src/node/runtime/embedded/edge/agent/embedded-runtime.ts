@@ -314,7 +314,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   async updateContainerResources(containerId: string, resources: CgroupResources): Promise<void> {
-    this.#running(containerId).sandbox.updateResources(resources, containerId);
+    this.#running(containerId).sandbox.updateContainerResources(containerId, resources);
   }
 
   async stopContainer(containerId: string, graceSeconds: number): Promise<void> {

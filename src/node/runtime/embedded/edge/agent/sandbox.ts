@@ -6,7 +6,14 @@ import { isAlive, type ProcessIdentity, signalProcess, unmount } from "../../../
 import { signals } from "../../../../../lib/linux/index.ts";
 import { type CgroupResources, type DnsConfig, RuntimeError, type SandboxStatus } from "../../../types.ts";
 import { mountShm } from "./agent-binary.ts";
-import { type CgroupLayout, createCgroup, removeCgroupUpwards, signalCgroup, updateCgroup } from "../cgroup.ts";
+import {
+  type CgroupLayout,
+  createCgroup,
+  removeCgroupUpwards,
+  signalCgroup,
+  updateCgroup,
+  updatePodCgroup,
+} from "../cgroup.ts";
 import { readJson, type StateFiles, writeJson } from "../files.ts";
 import { unknownExit } from "../../exit-status.ts";
 import type { ShimSupervisor } from "./shim-supervisor.ts";
@@ -124,8 +131,12 @@ export class Sandbox {
     return pause.pid;
   }
 
-  /** Of one container, or without `containerId` of all together. */
-  updateResources(resources: CgroupResources, containerId = ""): void {
+  updateResources(resources: CgroupResources): void {
+    const { cgroups, cgroupRoot } = this.#host;
+    updatePodCgroup(cgroups, sandboxCgroup(cgroupRoot, this.record.config), resources);
+  }
+
+  updateContainerResources(containerId: string, resources: CgroupResources): void {
     const { cgroups, cgroupRoot } = this.#host;
     updateCgroup(cgroups, containerCgroup(cgroupRoot, this.record.config, containerId), resources);
   }

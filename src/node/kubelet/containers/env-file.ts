@@ -1,0 +1,50 @@
+/** Environment variables from a file that an init container has written to an emptyDir (`fileKeyRef`, KEP-3721). */
+import type { Container, FileKeySelector } from "../../../api/types/core.v1.ts";
+import type { KubeletHost } from "../host.ts";
+import { ContainerConfigError } from "./container-config-error.ts";
+
+/** The file is under the control of the pod. */
+const fileBytesMax = 2 ** 20;
+
+export const envFileKey = ({ volumeName, path }: FileKeySelector): string => `${volumeName}/${path}`;
+
+/** Texts of the files that the container names, by `envFileKey`. Missing files are left out. */
+export async function readEnvFiles(
+  host: KubeletHost,
+  container: Container,
+  directoryOf: (volumeName: string) => string,
+): Promise<ReadonlyMap<string, string>> {
+  const texts = new Map<string, string>();
+  for (const selector of (container.env ?? []).flatMap(({ valueFrom }) => valueFrom?.fileKeyRef ?? [])) {
+    if (texts.has(envFileKey(selector))) continue;
+    const file = await host.open(directoryOf(selector.volumeName), selector.path);
+    if (file?.type !== "file") continue;
+    if (file.size > fileBytesMax) {
+      await file.content.cancel();
+      throw new ContainerConfigError(
+        `environment variable file "${selector.path}" is larger than ${fileBytesMax} bytes`,
+      );
+    }
+    texts.set(envFileKey(selector), await new Response(file.content).text());
+  }
+  return texts;
+}
+
+/**
+ * The first value of `key`. Lines are `NAME='value'`, empty, or comments; a value is taken as it is and may have several
+ * lines. A space after `=` means an empty value, as in a shell. Errors do not quote the file, which may hold secrets.
+ */
+export function envFileValue(text: string, key: string): string | undefined {
+  const entry = /[ \t]*(?:#[^\n]*|([^=\s#][^=\n]*)(?<![ \t])=(?:'([^']*)'[ \t]*(?:#[^\n]*)?|[ \t][^\n]*))?(?:\n|$)/y;
+  const lines = text.replaceAll("\r\n", "\n");
+  while (entry.lastIndex < lines.length) {
+    const start = entry.lastIndex;
+    const match = entry.exec(lines);
+    if (!match) {
+      const line = lines.slice(0, start).split("\n").length;
+      throw new ContainerConfigError(`couldn't parse env file: line ${line} must have the form NAME='value'`);
+    }
+    if (match[1] === key) return match[2] ?? "";
+  }
+  return undefined;
+}

@@ -1,0 +1,163 @@
+/** The status of one container, from the same view as the plan. Pure. */
+import { formatTime } from "../../../api/index.ts";
+import type {
+  Container,
+  ContainerState,
+  ContainerStatus as ApiContainerStatus,
+  ContainerStateTerminated,
+} from "../../../api/types/core.v1.ts";
+import type { ContainerStatus, RuntimeVersion } from "../../runtime/index.ts";
+import { isRecursiveReadOnly } from "../containers/container-mounts.ts";
+import {
+  hasInitialized,
+  instancesOf,
+  isHooked,
+  isOfEndedRound,
+  isRestarted,
+  type PodPlan,
+  type PodView,
+  reportedStatus,
+  startingKey,
+} from "./plan.ts";
+import { containersOf, type ContainerWithRole, isTerminalPhase, specOf } from "./pod-spec.ts";
+
+export interface ContainerStatusInput {
+  readonly view: PodView;
+  readonly plan: Pick<PodPlan, "waiting" | "finished">;
+  readonly runtimeName: string;
+  readonly features: Pick<RuntimeVersion, "recursiveReadOnlyMounts">;
+  /** By container id. */
+  readonly terminationMessages: ReadonlyMap<string, string>;
+}
+
+export function containerStatusOf(input: ContainerStatusInput, target: ContainerWithRole): ApiContainerStatus {
+  const { view } = input;
+  const { container, role } = target;
+  const latest = instancesOf(view.containers, container.name)[0];
+  const reported = reportedStatus(view.pod, container.name);
+  const { state, lastState } = statesOf(input, target, reported);
+  const probes = state.running && latest ? view.probes(latest.id) : { started: false, ready: false };
+  const started = probes.started && !isHooked(view, target);
+  const isServing = role !== "ephemeral" && started && probes.ready && view.termination === undefined;
+  const user = latest?.user && { linux: { ...pickIds(latest.user), supplementalGroups: [...latest.user.groups] } };
+  const inForce = (latest && view.resize.inForce.get(latest.id)?.own) ?? container.resources;
+  const containerID = latest && latest.state !== "created" ? `${input.runtimeName}://${latest.id}` : undefined;
+  const optional: Partial<ApiContainerStatus> = {
+    containerID: containerID ?? reported?.containerID,
+    allocatedResources: container.resources?.requests,
+    resources: inForce,
+    volumeMounts: volumeMountsOf(input, container),
+    user: user ?? reported?.user,
+    stopSignal: container.lifecycle?.stopSignal,
+  };
+  return {
+    name: container.name,
+    state,
+    lastState,
+    ready: role === "init" ? state.terminated?.exitCode === 0 : isServing,
+    restartCount: Math.max(latest?.attempt ?? 0, reported?.restartCount ?? 0),
+    image: latest?.image ?? reported?.image ?? container.image ?? "",
+    imageID: latest?.imageId ?? reported?.imageID ?? "",
+    started,
+    ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)),
+  };
+}
+
+const pickIds = ({ uid, gid }: { readonly uid: number; readonly gid: number }) => ({ uid, gid });
+
+function volumeMountsOf({ features }: ContainerStatusInput, { volumeMounts }: Container) {
+  if (!volumeMounts?.length) return undefined;
+  return volumeMounts.map((mount) => {
+    const { name, mountPath, readOnly } = mount;
+    const recursiveReadOnly = isRecursiveReadOnly(mount, features) ? "Enabled" : "Disabled";
+    return { name, mountPath, ...(readOnly ? { readOnly, recursiveReadOnly } : {}) };
+  });
+}
+
+function statesOf(
+  input: ContainerStatusInput,
+  target: ContainerWithRole,
+  reported: ApiContainerStatus | undefined,
+): { state: ContainerState; lastState: ContainerState } {
+  const [latest, before] = instancesOf(input.view.containers, target.container.name);
+  if (latest === undefined) return stateWithoutInstance(input, target, reported);
+  const waiting = latest.state === "exited" ? waitingAfter(input, target, latest) : undefined;
+  if (waiting) return { state: { waiting }, lastState: { terminated: terminatedState(input, latest) } };
+  const lastState = before?.state === "exited" ? { terminated: terminatedState(input, before) } : reported?.lastState;
+  return { state: stateOf(input, latest), lastState: lastState ?? {} };
+}
+
+/** Why the next instance does not run yet. Undefined: there is no reason, or no next instance. */
+function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
+  if (view.termination || plan.finished || !isRestarted(view, target, exited)) return undefined;
+  const { name } = target.container;
+  const held = view.busy.has(startingKey(name)) ? undefined : plan.waiting.get(name);
+  const known = held ?? view.lastStarts.get(name)?.failure;
+  if (known) return { reason: known.reason, message: known.message };
+  if (isOfEndedRound(view, exited)) return { reason: "RestartingAllContainers" };
+  // The API refuses a status in which a container runs again after an exit that its restart policy calls final.
+  return view.replaced.has(exited.id) ? { reason: "ContainerCreating" } : undefined;
+}
+
+/** For a container without records in the runtime: it was never created, or its records are lost. */
+function stateWithoutInstance(
+  input: ContainerStatusInput,
+  { container, role }: ContainerWithRole,
+  reported: ApiContainerStatus | undefined,
+): { state: ContainerState; lastState: ContainerState } {
+  const { view } = input;
+  const lastState = reported?.lastState ?? {};
+  const isPodOver = view.termination !== undefined || input.plan.finished || isTerminalPhase(view.pod.status?.phase);
+  const isOver = isPodOver || role === "ephemeral";
+  if (reported?.state?.terminated && isOver) return { state: reported.state, lastState };
+  const ran = reported?.state?.running ?? reported?.state?.terminated;
+  if (ran) {
+    const terminated = reported!.state!.terminated ?? {
+      exitCode: 137,
+      reason: "ContainerStatusUnknown",
+      message: "The container could not be located when the pod was terminated",
+      ...(reported!.state!.running?.startedAt ? { startedAt: reported!.state!.running.startedAt } : {}),
+      ...(reported!.containerID ? { containerID: reported!.containerID } : {}),
+    };
+    return isOver
+      ? { state: { terminated }, lastState }
+      : { state: waitingState(input, container.name), lastState: { terminated } };
+  }
+  return { state: waitingState(input, container.name), lastState };
+}
+
+function waitingState(input: ContainerStatusInput, name: string): ContainerState {
+  const known = input.plan.waiting.get(name) ?? input.view.lastStarts.get(name)?.failure;
+  if (known) return { waiting: { reason: known.reason, message: known.message } };
+  const hasInit = (specOf(input.view.pod).initContainers ?? []).length > 0;
+  const isInit = containersOf(input.view.pod).some(
+    ({ container, role }) => container.name === name && (role === "init" || role === "sidecar"),
+  );
+  const isInitialized = hasInitialized(input.view);
+  return { waiting: { reason: hasInit && (isInit || !isInitialized) ? "PodInitializing" : "ContainerCreating" } };
+}
+
+function stateOf(input: ContainerStatusInput, container: ContainerStatus): ContainerState {
+  switch (container.state) {
+    case "created":
+      return waitingState(input, container.name);
+    case "running":
+    case "unknown":
+      return { running: { startedAt: formatTime(container.startedAtMs) } };
+    case "exited":
+      return { terminated: terminatedState(input, container) };
+  }
+}
+
+function terminatedState(input: ContainerStatusInput, container: ContainerStatus): ContainerStateTerminated {
+  const message = input.terminationMessages.get(container.id) || container.message;
+  return {
+    exitCode: container.exitCode,
+    ...(container.signal ? { signal: container.signal } : {}),
+    reason: container.reason || (container.exitCode === 0 ? "Completed" : "Error"),
+    ...(message ? { message } : {}),
+    startedAt: formatTime(container.startedAtMs || container.createdAtMs),
+    finishedAt: formatTime(container.finishedAtMs),
+    containerID: `${input.runtimeName}://${container.id}`,
+  };
+}

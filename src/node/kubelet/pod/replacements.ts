@@ -1,0 +1,46 @@
+/** The containers of one pod that the kubelet stops in order to start them again. */
+import type { ContainerStatus } from "../../runtime/index.ts";
+import type { StopRequest } from "./container-stops.ts";
+import { instancesOf, type PodView, type StopReason } from "./plan.ts";
+import { findContainer, shouldRestart } from "./pod-spec.ts";
+
+/** The longest time that the API may show a replaced container as running after its exit. */
+const gapHiddenMs = 2000;
+
+export class Replacements {
+  readonly #reasons = new Map<string, StopReason>();
+
+  get byContainer(): ReadonlyMap<string, StopReason> {
+    return this.#reasons;
+  }
+
+  /** A container with a failed probe counts as failed, also when it exits with 0 after the signal. */
+  noteStop({ pod }: PodView, { containerId, name, reason }: StopRequest): void {
+    const isProbe = reason === "LivenessProbeFailed" || reason === "StartupProbeFailed";
+    const target = findContainer(pod, name);
+    const isReplaced = isProbe ? target && shouldRestart(pod, target, 1) : isChange(reason);
+    if (isReplaced) this.#reasons.set(containerId, reason);
+  }
+
+  forget(containerId: string): void {
+    this.#reasons.delete(containerId);
+  }
+
+  /**
+   * Until when no status is reported, because a container with a new image or size is about to start. Clients of
+   * upstream's kubelet do not see this gap either. Undefined: there is none.
+   */
+  gapEndMs({ containers, lastStarts, nowMs, termination }: PodView): number | undefined {
+    if (termination || this.#reasons.size === 0) return undefined;
+    const isInGap = ({ id, name, state, finishedAtMs }: ContainerStatus) =>
+      state === "exited" &&
+      isChange(this.#reasons.get(id)) &&
+      nowMs < finishedAtMs + gapHiddenMs &&
+      !lastStarts.get(name)?.failure &&
+      instancesOf(containers, name).find((each) => each.state !== "created")?.id === id;
+    const first = containers.find(isInGap);
+    return first && Math.min(first.finishedAtMs, nowMs) + gapHiddenMs;
+  }
+}
+
+const isChange = (reason: StopReason | undefined): boolean => reason === "SpecChanged" || reason === "Resized";

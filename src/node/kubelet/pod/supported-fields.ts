@@ -1,0 +1,57 @@
+/** Fields of a pod that this node cannot honour: the pod is refused, or runs with a warning. Pure. */
+import type { Pod } from "../../../api/types/core.v1.ts";
+import type { RuntimeVersion } from "../../runtime/index.ts";
+import { hasPodLevelLimits } from "../resize/sizes.ts";
+import type { Refusal } from "./admission.ts";
+import { containersOf, specOf } from "./pod-spec.ts";
+
+const appArmorAnnotation = "container.apparmor.security.beta.kubernetes.io/";
+
+/** Without these fields the pod would get more than its author has allowed. Reasons are those of upstream. */
+export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | undefined {
+  const { os, securityContext } = specOf(pod);
+  if (os && os.name !== "linux") {
+    return { reason: "PodOSNotSupported", message: "Failed to admit pod as the OS field doesn't match node OS" };
+  }
+  if ((pod.metadata.labels?.["kubernetes.io/os"] ?? "linux") !== "linux") {
+    const message = "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label";
+    return { reason: "PodOSSelectorNodeLabelDoesNotMatch", message };
+  }
+  if (securityContext?.supplementalGroupsPolicy === "Strict" && !features.supplementalGroupsPolicy) {
+    const message = "SupplementalGroupsPolicy=Strict is not supported in this node";
+    return { reason: "SupplementalGroupsPolicyNotSupported", message };
+  }
+  if (hasPodLevelLimits(pod) && !features.podCgroups) {
+    const message = `pod-level limits need a control group for each pod, which ${features.runtimeName} does not have on this node`;
+    return { reason: "PodLevelResourcesNotSupported", message };
+  }
+  if (!appArmorTypesOf(pod).includes("Localhost")) return undefined;
+  return { reason: "AppArmor", message: "Cannot enforce AppArmor: this node applies no AppArmor profiles" };
+}
+
+/** Messages about the fields that have no effect on this node. */
+export function ignoredFields(pod: Pod): readonly string[] {
+  const hasSctpHostPort = containersOf(pod).some(({ container: { ports } }) =>
+    ports?.some(({ hostPort, protocol }) => hostPort && protocol === "SCTP"),
+  );
+  const hasSeLinux = securityContextsOf(pod).some((each) => Object.keys(each?.seLinuxOptions ?? {}).length > 0);
+  return [
+    ...(appArmorTypesOf(pod).includes("RuntimeDefault")
+      ? ["appArmorProfile: this node applies no AppArmor profiles"]
+      : []),
+    ...(hasSeLinux ? ["seLinuxOptions: this node sets no SELinux labels"] : []),
+    ...(hasSctpHostPort && !specOf(pod).hostNetwork ? ["hostPort: this node forwards no SCTP ports"] : []),
+  ];
+}
+
+const securityContextsOf = (pod: Pod) => [
+  specOf(pod).securityContext,
+  ...containersOf(pod).map(({ container }) => container.securityContext),
+];
+
+function appArmorTypesOf(pod: Pod): readonly (string | undefined)[] {
+  const annotated = Object.entries(pod.metadata.annotations ?? {})
+    .filter(([key, value]) => key.startsWith(appArmorAnnotation) && value !== "unconfined")
+    .map(([, value]) => (value.startsWith("localhost/") ? "Localhost" : "RuntimeDefault"));
+  return [...annotated, ...securityContextsOf(pod).map((each) => each?.appArmorProfile?.type)];
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import { planResize } from "./plan.ts";
+import { containerCgroupOf, containerSizeOf, podCgroupOf } from "./sizes.ts";
+
+const podOf = (limits: readonly number[]): Pod => ({
+  metadata: {},
+  spec: {
+    containers: limits.map((milliCpu, index) => ({
+      name: `c${index}`,
+      resources: milliCpu === 0 ? {} : { limits: { cpu: `${milliCpu}m` } },
+    })),
+  },
+});
+
+test("after each step, no container has a higher CPU limit than its pod; after the last, all have the new ones", () => {
+  const limits = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 4000 })), { minLength: 3, maxLength: 3 });
+  fc.assert(
+    fc.property(limits, limits, (before, after) => {
+      const [old, pod] = [podOf(before), podOf(after)];
+      const running = pod.spec!.containers.map((container, index) => {
+        return { id: container.name, container, inForce: containerSizeOf(old, old.spec!.containers[index]!) };
+      });
+      let sandbox = podCgroupOf(old);
+      const groups = new Map(running.map(({ id, inForce }) => [id, containerCgroupOf(inForce)]));
+      for (const step of planResize(pod, sandbox, running).steps) {
+        if (step.type === "sandbox") sandbox = step.to;
+        else groups.set(step.id, step.to);
+        for (const { cpuQuotaUs } of groups.values())
+          expect(cpuQuotaUs).toBeLessThanOrEqual(sandbox.cpuQuotaUs || Infinity);
+      }
+      expect(sandbox).toEqual(podCgroupOf(pod));
+      expect([...groups.values()]).toEqual(
+        running.map(({ container }) => containerCgroupOf(containerSizeOf(pod, container))),
+      );
+    }),
+  );
+});

@@ -1,0 +1,248 @@
+/**
+ * The sizes of one pod: allocates what its spec wants, and puts that in force.
+ *
+ * Sandboxes and containers carry their first size in an annotation. Only a pod that is resized gets a file, which
+ * has the changes since then. A kubelet that starts again reads both.
+ */
+import { semanticallyEqual } from "../../../api/index.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import type { World } from "../../../lib/base/index.ts";
+import {
+  type CgroupResources,
+  type ContainerStatus,
+  type Runtime,
+  RuntimeError,
+  type SandboxStatus,
+} from "../../runtime/index.ts";
+import type { KubeletEvents } from "../events.ts";
+import type { KubeletHost } from "../host.ts";
+import { findContainer, qosClassOf } from "../pod/pod-spec.ts";
+import type { RuntimePod } from "../pod/runtime-cache.ts";
+import { lowersMemory, memoryObstacle, planResize, type ResizeStep } from "./plan.ts";
+import {
+  type ContainerSize,
+  containerSizeOf,
+  podCgroupOf,
+  type PodSizes,
+  sizeAnnotation,
+  sizesOf,
+  withSizes,
+} from "./sizes.ts";
+
+export interface PodResizeOptions {
+  readonly world: World;
+  readonly runtime: Runtime;
+  readonly host: KubeletHost;
+  readonly events: KubeletEvents;
+  readonly podDirectory: (podUid: string) => string;
+}
+
+/** Why the node cannot give a pod the sizes that it wants. `Deferred`: until other pods make room. */
+export interface ResizeRefusal {
+  readonly reason: "Deferred" | "Infeasible";
+  readonly message: string;
+}
+
+/** What the plan and the status of a pod need to know. */
+export interface ResizeView {
+  /** When `actuate` has work. Undefined: it has none. */
+  readonly dueAtMs?: number | undefined;
+  /** Ids of the containers that get their new size by a restart. */
+  readonly restarts: ReadonlySet<string>;
+  /** By id, of running containers. */
+  readonly inForce: ReadonlyMap<string, ContainerSize>;
+  readonly pending?: (ResizeRefusal & { readonly generation: number | undefined }) | undefined;
+  readonly inProgress?: { readonly error: string | undefined; readonly generation: number | undefined } | undefined;
+}
+
+export const notResized: ResizeView = { restarts: new Set(), inForce: new Map() };
+
+/** The content of the file. */
+export interface SavedSizes {
+  readonly allocated: PodSizes;
+  /** What is in force, by id, where it differs from the annotation. */
+  readonly sandboxes: Record<string, CgroupResources>;
+  readonly containers: Record<string, ContainerSize>;
+}
+
+const retryMs = 5_000;
+
+const fileOf = ({ podDirectory }: PodResizeOptions, pod: Pod) => `${podDirectory(pod.metadata.uid!)}/sizes.json`;
+
+/** What an earlier kubelet has allocated. Undefined: nothing is known, and the spec counts. */
+export async function readSavedSizes(
+  options: PodResizeOptions,
+  pod: Pod,
+  { sandboxes }: RuntimePod,
+): Promise<SavedSizes | undefined> {
+  if (qosClassOf(pod) === "BestEffort") return undefined;
+  const bytes = await options.host.readFile(fileOf(options, pod));
+  const allocated = firstSizeOf<PodSizes>(sandboxes[0]);
+  const saved = parseJson<SavedSizes>(bytes && new TextDecoder().decode(bytes));
+  return saved ?? (allocated && { allocated, sandboxes: {}, containers: {} });
+}
+
+export class PodResize {
+  readonly #options: PodResizeOptions;
+  #sizes: SavedSizes;
+  #isSaved = true;
+  /** False until the sizes may have changed: most pods are never resized, and nothing is compared for them. */
+  #mayDiffer: boolean;
+  #pending: ResizeView["pending"];
+  /** Of the spec whose sizes are allocated, until they are in force. */
+  #started: { readonly generation: number | undefined } | undefined;
+  #failure: { readonly message: string; readonly retryAtMs: number } | undefined;
+
+  constructor(options: PodResizeOptions, pod: Pod, saved: SavedSizes | undefined) {
+    this.#options = options;
+    this.#sizes = saved ?? { allocated: sizesOf(pod), sandboxes: {}, containers: {} };
+    this.#mayDiffer = (pod.metadata.generation ?? 1) > 1;
+  }
+
+  get isDeferred(): boolean {
+    return this.#pending?.reason === "Deferred";
+  }
+
+  /** The pod with the allocated sizes. */
+  allocatedPod(wanted: Pod): Pod {
+    return this.#isAllocated(wanted) ? wanted : withSizes(wanted, this.#sizes.allocated);
+  }
+
+  /** Allocates the sizes that the spec wants, unless `refusalOf` names a reason. True if anything has changed. */
+  allocate(wanted: Pod, refusalOf: (pod: Pod) => ResizeRefusal | undefined): boolean {
+    const before = this.#pending;
+    this.#pending = undefined;
+    if (this.#isAllocated(wanted)) return before !== undefined;
+    const { generation } = wanted.metadata;
+    const refusal = refusalOf(wanted);
+    if (refusal) {
+      const isKnown = before?.reason === refusal.reason && before.generation === generation;
+      this.#pending = isKnown ? before : { ...refusal, generation };
+      if (!isKnown) this.#event(wanted, `Resize${refusal.reason}`, refusal.message);
+      return !isKnown;
+    }
+    this.#sizes = { ...this.#sizes, allocated: sizesOf(wanted) };
+    this.#isSaved = false;
+    this.#mayDiffer = true;
+    this.#failure = undefined;
+    this.#started = { generation };
+    this.#event(wanted, "ResizeStarted");
+    return true;
+  }
+
+  /** `pod` has the allocated sizes. Records the event ResizeCompleted when they have come into force. */
+  observe(pod: Pod, found: RuntimePod): ResizeView {
+    if (!this.#mayDiffer) return this.#pending ? { ...notResized, pending: this.#pending } : notResized;
+    const { steps, restarts, running } = this.#plan(pod, found);
+    const isDue = steps.length > 0 || !this.#isSaved;
+    if (!isDue) this.#failure = undefined;
+    if (isDue || restarts.size > 0) this.#started ??= { generation: pod.metadata.generation };
+    else if (this.#started) {
+      this.#started = undefined;
+      this.#event(pod, "ResizeCompleted");
+    }
+    return {
+      dueAtMs: isDue ? (this.#failure?.retryAtMs ?? 0) : undefined,
+      restarts,
+      inForce: new Map(running.map(({ id, inForce }) => [id, inForce])),
+      pending: this.#pending,
+      inProgress: this.#started && { ...this.#started, error: this.#failure?.message },
+    };
+  }
+
+  /** Changes control groups. Never rejects: a failure becomes an event and a time for the next try. */
+  async actuate(pod: Pod, found: RuntimePod): Promise<void> {
+    try {
+      await this.#save(pod, found);
+      for (const step of this.#plan(pod, found).steps) {
+        await this.#perform(step, found.sandboxes[0]!.id);
+        await this.#save(pod, found);
+      }
+      this.#failure = undefined;
+    } catch (error) {
+      const message = error instanceof Error ? error.message : String(error);
+      if (!this.#failure) this.#event(pod, "ResizeError", message);
+      // The first message stays: one with a new figure for each try would be a write to the API each time.
+      this.#failure = { message, ...this.#failure, retryAtMs: this.#options.world.clock.now() + retryMs };
+    }
+  }
+
+  async #perform(step: ResizeStep, sandboxId: string): Promise<void> {
+    const { runtime } = this.#options;
+    if (lowersMemory(step)) {
+      const usage = (await runtime.usage()).find((each) => each.sandboxId === sandboxId);
+      const obstacle = memoryObstacle(step, usage);
+      if (obstacle !== undefined) throw new Error(obstacle);
+    }
+    if (step.type === "sandbox") {
+      await runtime.updateSandboxResources(sandboxId, step.to);
+      this.#sizes.sandboxes[sandboxId] = step.to;
+      return;
+    }
+    try {
+      await runtime.updateContainerResources(step.id, step.to);
+      this.#sizes.containers[step.id] = step.size;
+    } catch (error) {
+      // The next instance is created with the new size.
+      if (!(error instanceof RuntimeError && error.type === "NotRunning")) throw error;
+    }
+  }
+
+  #plan(pod: Pod, { sandboxes: [sandbox], containers }: RuntimePod) {
+    if (sandbox?.state !== "ready") return { steps: [], restarts: notResized.restarts, running: [] };
+    const running = containers.flatMap((instance) => {
+      const { id, name, state, sandboxId } = instance;
+      const container = findContainer(pod, name)?.container;
+      if (!container || state !== "running" || sandboxId !== sandbox.id) return [];
+      const inForce = this.#sizes.containers[id] ?? firstSizeOf(instance) ?? containerSizeOf(pod, container);
+      return [{ id, container, inForce }];
+    });
+    const first = firstSizeOf<PodSizes>(sandbox);
+    const ofSandbox = this.#sizes.sandboxes[sandbox.id] ?? podCgroupOf(first ? withSizes(pod, first) : pod);
+    return { ...planResize(pod, ofSandbox, running), running };
+  }
+
+  async #save(pod: Pod, { sandboxes, containers }: RuntimePod): Promise<void> {
+    const ids = new Set([...sandboxes, ...containers].map(({ id }) => id));
+    const sizes = this.#sizes;
+    for (const byId of [sizes.sandboxes, sizes.containers]) {
+      for (const id of Object.keys(byId)) if (!ids.has(id)) delete byId[id];
+    }
+    await this.#options.host.writeFile(fileOf(this.#options, pod), JSON.stringify(sizes), 0o600);
+    // Other sizes may have been allocated meanwhile.
+    this.#isSaved = sizes === this.#sizes;
+  }
+
+  #isAllocated(wanted: Pod): boolean {
+    return semanticallyEqual(sizesOf(wanted), this.#sizes.allocated);
+  }
+
+  /** Reasons and messages are those of upstream. */
+  #event(pod: Pod, reason: string, error?: string): void {
+    const { initContainers, containers } = pod.spec!;
+    const [init, apps] = [initContainers, containers].map((list) =>
+      list?.map(({ name, resources }) => ({ name, resources })),
+    );
+    const summary = JSON.stringify({
+      initContainers: init,
+      containers: apps,
+      generation: pod.metadata.generation,
+      error,
+    });
+    const message = `Pod resize ${reason.slice("Resize".length).toLowerCase()}: ${summary}`;
+    this.#options.events.pod(pod, error === undefined ? "Normal" : "Warning", reason, message);
+  }
+}
+
+/** Undefined for what an earlier version has created. */
+const firstSizeOf = <T = ContainerSize>(of: SandboxStatus | ContainerStatus | undefined): T | undefined =>
+  parseJson<T>(of?.annotations[sizeAnnotation]);
+
+/** Undefined for a file that a power cut has left incomplete. */
+function parseJson<T>(text: string | undefined): T | undefined {
+  try {
+    return text === undefined ? undefined : (JSON.parse(text) as T);
+  } catch {
+    return undefined;
+  }
+}

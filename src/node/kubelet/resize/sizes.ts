@@ -1,0 +1,91 @@
+/**
+ * The requests and limits of a pod and its containers, and the control groups that follow from them. Pure.
+ *
+ * A pod has three sets of sizes (KEP-1287): its spec says what is wanted, the kubelet allocates that if the node has
+ * room, and the control groups have what is in force.
+ */
+import { hasPodLevelResources, podAmounts } from "../../../api/index.ts";
+import type { Container, Pod, ResourceRequirements } from "../../../api/types/core.v1.ts";
+import type { CgroupResources } from "../../runtime/index.ts";
+import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
+
+export interface PodSizes {
+  /** `spec.resources` */
+  readonly pod?: ResourceRequirements | undefined;
+  /** Of init and app containers, by name. */
+  readonly containers: Readonly<Record<string, ResourceRequirements>>;
+}
+
+export interface ContainerSize {
+  readonly own: ResourceRequirements;
+  /** Pod-level limits. They are the container's limits where it has none. */
+  readonly podLimits?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Annotation of sandboxes (`PodSizes`) and containers (`ContainerSize`) in the runtime: JSON of their first size. */
+export const sizeAnnotation = "kubun.dev/size";
+
+export function sizesOf(pod: Pod): PodSizes {
+  const { resources, containers, initContainers = [] } = specOf(pod);
+  const entries = [...initContainers, ...containers].map((each) => [each.name, each.resources ?? {}] as const);
+  return { ...(resources ? { pod: resources } : {}), containers: Object.fromEntries(entries) };
+}
+
+export function withSizes(pod: Pod, sizes: PodSizes): Pod {
+  const spec = specOf(pod);
+  const sized = (each: Container): Container => ({ ...each, resources: sizes.containers[each.name] ?? each.resources });
+  const lists = { containers: spec.containers.map(sized), initContainers: spec.initContainers?.map(sized) };
+  return { ...pod, spec: { ...spec, ...lists, resources: sizes.pod } };
+}
+
+export function containerSizeOf(pod: Pod, { resources }: Container): ContainerSize {
+  const podLimits = specOf(pod).resources?.limits;
+  return { own: resources ?? {}, ...(podLimits ? { podLimits } : {}) };
+}
+
+/** Request and limit of `cpu` in thousandths, or of `memory` in bytes. 0: none. */
+export function amountsOf({ own, podLimits }: ContainerSize, resource: "cpu" | "memory") {
+  const parse = resource === "cpu" ? milli : units;
+  const limit = parse(own.limits?.[resource]);
+  return { request: parse(own.requests?.[resource]), limit: limit || parse(podLimits?.[resource]) };
+}
+
+export function containerCgroupOf(size: ContainerSize): CgroupResources {
+  const { request, limit } = amountsOf(size, "cpu");
+  // Without a request of its own, a container has the weight of its limit.
+  const milliCpuRequest = size.own.requests?.cpu === undefined ? limit : request;
+  return cgroupOf({ milliCpuRequest, milliCpuLimit: limit, memoryLimitBytes: amountsOf(size, "memory").limit });
+}
+
+/** The pod has a limit where it has a pod-level one, or where each of its containers has one. */
+export function podCgroupOf(pod: Pod): CgroupResources {
+  const spec = specOf(pod);
+  const limits = podAmounts(pod, "limits");
+  const limitOf = (name: string): number => {
+    const has = ({ resources }: Pick<Container, "resources">) => milli(resources?.limits?.[name]) > 0;
+    const isLimited = has(spec) || [...(spec.initContainers ?? []), ...spec.containers].every(has);
+    const limit = limits.get(name);
+    return isLimited && limit ? amountOf(name, limit) : 0;
+  };
+  const milliCpuRequest = podRequests(pod).get("cpu") ?? 0;
+  return cgroupOf({ milliCpuRequest, milliCpuLimit: limitOf("cpu"), memoryLimitBytes: limitOf("memory") });
+}
+
+export const hasPodLevelLimits = (pod: Pod): boolean =>
+  hasPodLevelResources(specOf(pod)) && Object.keys(specOf(pod).resources?.limits ?? {}).length > 0;
+
+const cpuPeriodUs = 100_000;
+/** The bounds of the kernel. */
+const sharesMin = 2;
+const sharesMax = 262_144;
+const quotaUsMin = 1000;
+
+function cgroupOf(of: { milliCpuRequest: number; milliCpuLimit: number; memoryLimitBytes: number }): CgroupResources {
+  const quotaUs = Math.max(quotaUsMin, Math.floor((of.milliCpuLimit * cpuPeriodUs) / 1000));
+  return {
+    cpuShares: Math.min(sharesMax, Math.max(sharesMin, Math.floor((of.milliCpuRequest * 1024) / 1000))),
+    cpuQuotaUs: of.milliCpuLimit === 0 ? 0 : quotaUs,
+    cpuPeriodUs,
+    memoryLimitBytes: of.memoryLimitBytes,
+  };
+}

@@ -1,0 +1,187 @@
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { Pod, PodSpec } from "../../../src/api/types/core.v1.ts";
+import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
+import { byName, configOf, container, image, isReady, namesOf, statusOf, waitingReason } from "./pods.ts";
+
+const { pods, nodes } = resourceReferences;
+const key = { name: "p", namespace: "default" };
+const patchSpec = (t: TestKubelet, spec: object, subresource?: string) =>
+  t.client.patch(pods, key, { spec }, { type: "strategic", subresource });
+const runningId = async (t: TestKubelet, name: string) =>
+  (await t.runtime.listContainers()).find((each) => each.name === name && each.state === "running")!.id;
+
+describe("an ephemeral container", () => {
+  const debug = (t: TestKubelet, extra: object = {}) =>
+    patchSpec(t, { ephemeralContainers: [{ name: "debug", image, ...extra }] }, "ephemeralcontainers");
+
+  test("joins its target, runs once, and does not count for readiness", async () => {
+    await using t = await startKubelet();
+    await t.createPod("p", {});
+    await t.until("p", isReady);
+    await debug(t, { targetContainerName: "app" });
+    await t.until("p", (each) => statusOf(each, "debug")?.state?.running !== undefined);
+    expect((await configOf(t, "debug")).targetContainerId).toBe(await runningId(t, "app"));
+    const id = await runningId(t, "debug");
+    t.runtime.exit(id, 1);
+    await t.until("p", (each) => statusOf(each, "debug")?.state?.terminated !== undefined);
+    await t.runtime.removeContainer(id);
+    await t.restart();
+    await t.world.advance(60_000);
+    expect(await namesOf(t, "running")).toEqual(["app"]);
+    expect(isReady(await t.pod("p"))).toBe(true);
+  });
+
+  test("cannot be changed, removed, or added through the pod itself", async () => {
+    await using t = await startKubelet();
+    await t.createPod("p", {});
+    await expect(patchSpec(t, { ephemeralContainers: [{ name: "debug", image }] })).rejects.toThrow("may not change");
+    await debug(t);
+    await expect(debug(t, { image: "other" })).rejects.toThrow('"debug" may not be changed');
+    await expect(patchSpec(t, { ephemeralContainers: null }, "ephemeralcontainers")).rejects.toThrow(
+      "may not be removed",
+    );
+  });
+
+  test("is checked by PodSecurity", async () => {
+    await using t = await startKubelet();
+    const labels = { "pod-security.kubernetes.io/enforce": "baseline" };
+    await t.client.patch(
+      resourceReferences.namespaces,
+      { name: "default" },
+      { metadata: { labels } },
+      { type: "merge" },
+    );
+    await t.createPod("p", {});
+    await t.until("p", isReady);
+    await expect(debug(t, { securityContext: { privileged: true } })).rejects.toThrow("violates PodSecurity");
+  });
+});
+
+describe("the node", () => {
+  const onPort = (hostIP?: string) => ({
+    containers: [container("app", { ports: [{ containerPort: 1, hostPort: 80, hostIP }] })],
+  });
+
+  test.each<[string, Partial<PodSpec>]>([
+    ["NodePorts", onPort()],
+    ["NodeAffinity", { nodeSelector: { disk: "fast" } }],
+    [
+      "OutOfhugepages-2Mi",
+      { containers: [container("app", { resources: { limits: { "hugepages-2Mi": "2Mi", cpu: "1" } } })] },
+    ],
+    ["AppArmor", { securityContext: { appArmorProfile: { type: "Localhost", localhostProfile: "own" } } }],
+  ])("refuses a pod for %s", async (reason, spec) => {
+    await using t = await startKubelet();
+    await t.createPod("first", onPort("192.0.2.1"));
+    await t.createPod("beside", onPort("192.0.2.2"));
+    await t.createPod("p", spec);
+    expect((await t.untilPhase("p", "Failed")).status!.reason).toBe(reason);
+    await t.until("beside", isReady);
+  });
+
+  test("reads its labels and taints again before it refuses", async () => {
+    await using t = await startKubelet();
+    const change = { metadata: { labels: { disk: "fast" } }, spec: { taints: [{ key: "k", effect: "NoExecute" }] } };
+    await t.client.patch(nodes, { name: nodeName }, change, { type: "merge" });
+    await t.createPod("p", { nodeSelector: { disk: "fast" }, tolerations: [{ operator: "Exists" }] });
+    await t.createPod("intolerant", { nodeSelector: { disk: "fast" } });
+    await t.until("p", isReady);
+    expect((await t.untilPhase("intolerant", "Failed")).status!.reason).toBe("TaintToleration");
+  });
+
+  test("warns of fields that have no effect", async () => {
+    await using t = await startKubelet();
+    await t.createPod("p", { securityContext: { seLinuxOptions: { level: "s0" } } });
+    await t.until("p", isReady);
+    expect(await t.events("p")).toContain("FieldIgnored: seLinuxOptions: this node sets no SELinux labels");
+  });
+});
+
+test("a pod without probes is ready whenever it is Running, also while its image is replaced", async () => {
+  await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0, startDelayMs: 300 }) } });
+  const written: Pod[] = [];
+  const read = async (request: Pick<Request, "json">) => void written.push((await request.json()) as Pod);
+  t.isLost = (request) => {
+    if (request.url.includes("/pods/p/status") && !request.bodyUsed) void read(request.clone());
+    return false;
+  };
+  await t.createPod("p", { restartPolicy: "Never" });
+  await t.until("p", isReady);
+  await patchSpec(t, { containers: [{ name: "app", image: "busybox:1.37" }] });
+  await t.until("p", (each) => statusOf(each, "app")?.image === "busybox:1.37" && isReady(each));
+  const later = written.filter(({ status }) => status?.phase !== "Pending");
+  expect(new Set(later.map(isReady))).toEqual(new Set([true]));
+});
+
+test("RestartAllContainers begins again with the init containers, in the same sandbox", async () => {
+  await using t = await startKubelet({ simulation: byName({ setup: { exitAfterMs: 500 } }) });
+  const restartPolicyRules = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
+  await t.createPod("p", {
+    restartPolicy: "Never",
+    initContainers: [container("setup"), container("sidecar", { restartPolicy: "Always" })],
+    containers: [container("app", { restartPolicy: "Never", restartPolicyRules }), container("other")],
+  });
+  await t.until("p", isReady);
+  await t.kubelet.stop();
+  t.runtime.exit(await runningId(t, "app"), 42);
+  await t.restart();
+  await t.until("p", (each) => waitingReason(each, "other") === "RestartingAllContainers");
+  const pod = await t.until("p", isReady);
+  expect(["setup", "sidecar", "app", "other"].map((name) => statusOf(pod, name)!.restartCount)).toEqual([1, 1, 1, 1]);
+  expect(await t.runtime.listSandboxes()).toHaveLength(1);
+  t.runtime.exit(await runningId(t, "app"), 0);
+  t.runtime.exit(await runningId(t, "other"), 0);
+  await t.untilPhase("p", "Succeeded");
+});
+
+test("the image of a volume is pulled and mounted, and the container waits for it", async () => {
+  let error: string | undefined = "no such host";
+  await using t = await startKubelet({ simulation: { registry: () => ({ error }) } });
+  await t.createPod("p", {
+    volumes: [{ name: "model", image: { reference: "model:1" } }],
+    containers: [container("app", { volumeMounts: [{ name: "model", mountPath: "/model", subPath: "weights" }] })],
+  });
+  await t.until("p", (each) => waitingReason(each) === "ImagePullBackOff");
+  error = undefined;
+  await t.until("p", isReady);
+  expect((await configOf(t)).imageMounts).toEqual([{ image: "model:1", subPath: "weights", containerPath: "/model" }]);
+});
+
+test("a variable comes from the file that an init container has written", async () => {
+  await using t = await startKubelet({ simulation: byName({ setup: { exitAfterMs: 1000 } }) });
+  const from = (name: string, optional: boolean) => ({
+    name,
+    valueFrom: { fileKeyRef: { volumeName: "config", path: "env", key: name, optional } },
+  });
+  const { metadata } = await t.createPod("p", {
+    enableServiceLinks: false,
+    volumes: [{ name: "config", emptyDir: {} }],
+    initContainers: [container("setup")],
+    containers: [container("app", { env: [from("TOKEN", false), from("ABSENT", true)] })],
+  });
+  t.host.put(`/var/lib/kubelet/pods/${metadata.uid}/volumes/kubernetes.io~empty-dir/config/env`, "TOKEN='a b'\n");
+  await t.until("p", isReady);
+  expect((await configOf(t)).env.filter(({ name }) => !name.startsWith("KUBERNETES"))).toEqual([
+    { name: "TOKEN", value: "a b" },
+  ]);
+});
+
+test("stop signal, strict groups and recursive read-only mounts reach the runtime and the status", async () => {
+  await using t = await startKubelet();
+  const volumeMounts = [{ name: "v", mountPath: "/v", readOnly: true, recursiveReadOnly: "IfPossible" }];
+  await t.createPod("p", {
+    os: { name: "linux" },
+    securityContext: { runAsUser: 7, runAsGroup: 8, supplementalGroups: [9], supplementalGroupsPolicy: "Strict" },
+    volumes: [{ name: "v", emptyDir: {} }],
+    containers: [container("app", { volumeMounts, lifecycle: { stopSignal: "SIGQUIT" } })],
+  });
+  expect(statusOf(await t.until("p", isReady), "app")).toMatchObject({
+    stopSignal: "SIGQUIT",
+    user: { linux: { uid: 7, gid: 8, supplementalGroups: [8, 9] } },
+    volumeMounts: [{ recursiveReadOnly: "Enabled" }],
+  });
+  const config = await configOf(t);
+  expect(config).toMatchObject({ stopSignal: "SIGQUIT", security: { hasStrictGroups: true } });
+  expect(config.mounts[0]).toMatchObject({ isRecursiveReadOnly: true });
+});
