@@ -204,7 +204,7 @@ export const podCases: readonly KubectlCase[] = [
     },
   },
   {
-    name: "debug with a copy of the pod, and on the node",
+    name: "debug with a copy of the pod, an ephemeral container, and on the node",
     async run(k) {
       await startPod(k, "broken");
       const command = ["--", "sh", "-c", idle];
@@ -220,8 +220,12 @@ export const podCases: readonly KubectlCase[] = [
       await k.must([...copy, "--share-processes", ...command]);
       await k.must("wait pod/broken-copy --for=condition=Ready --timeout=60s");
       expect(await k.must("exec broken-copy -c tools -- ps")).toContain("sleep 3600");
-      const ephemeral = await k.fails(`debug broken --image=${busyboxImage} -- true`);
-      expect(ephemeral).toContain("ephemeral containers are disabled for this cluster");
+      await k.must(["debug", "broken", `--image=${busyboxImage}`, "--target=broken", "-c", "inside", ...command]);
+      const running = "--for=jsonpath={.status.ephemeralContainerStatuses[0].state.running}";
+      await k.must(["wait", "pod/broken", running, "--timeout=60s"]);
+      // Its target's process is the first one that the ephemeral container sees.
+      const mountsOf = (container: string) => k.must(`exec broken -c ${container} -- readlink /proc/1/ns/mnt`);
+      expect(await mountsOf("inside")).toBe(await mountsOf("broken"));
       const node = (await k.must("get nodes -o name")).trim();
       const onNode = await k.run(["debug", node, `--image=${busyboxImage}`, ...command]);
       const [, name = ""] = /Creating debugging pod (\S+) with/.exec(onNode.stdout + onNode.stderr) ?? [];
