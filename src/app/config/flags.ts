@@ -12,6 +12,7 @@ import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import { dataPaths, defaultDataDirectory, podLogsOf } from "./paths.ts";
 import * as read from "./read-flag.ts";
+import { podFlags } from "./pod-flags.ts";
 import { resourceFlags } from "./resource-flags.ts";
 
 const parts = ["kubelet", "proxy", "dns", "scheduler", "controllers", "load-balancer", "ingress", "etcd"] as const;
@@ -278,6 +279,7 @@ export const nodeFlags = {
   ...node,
   ...addresses,
   ...resourceFlags,
+  ...podFlags,
   ...cluster,
   ...store,
   ...accessFlags,

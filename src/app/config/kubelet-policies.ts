@@ -10,14 +10,18 @@ import {
   ThresholdError,
   thresholdsOf,
 } from "../../node/kubelet/eviction/index.ts";
+import type { ShutdownPeriod } from "../../node/kubelet/index.ts";
 import { ConfigError } from "./config-error.ts";
 import type { FlagValues } from "./flags.ts";
+import { shutdownPeriods } from "./pod-flags.ts";
 
 export interface KubeletPolicies {
   readonly eviction: EvictionPolicy;
   readonly imageGarbageCollection: ImagePolicy;
   /** Undefined: the kubelet's default. */
   readonly podPidsLimit: number | undefined;
+  readonly manifestDirectory: string | undefined;
+  readonly shutdownPeriods: readonly ShutdownPeriod[];
 }
 
 export interface ContainerLogLimits {
@@ -42,6 +46,8 @@ export function kubeletPolicies(values: FlagValues): KubeletPolicies {
       minimumAgeMs: values.imageAgeMinMs,
     },
     podPidsLimit: podMaxPids > 0 ? podMaxPids : undefined,
+    manifestDirectory: values.manifestDirectory,
+    shutdownPeriods: shutdownPeriods(values),
   };
 }
 

@@ -3,7 +3,7 @@ import { createEventRecorder, createInformerSet, type Informer, resourceReferenc
 import type { Node } from "../../api/types/core.v1.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import type { KeepRunning, World } from "../../lib/base/index.ts";
-import { createLinuxHost, type KubeletServer, serveKubelet } from "../../node/kubelet/edge/index.ts";
+import { createLinuxHost, createLogind, type KubeletServer, serveKubelet } from "../../node/kubelet/edge/index.ts";
 import { createKubelet, type KubeletOptions } from "../../node/kubelet/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { NetworkPolicies } from "../../node/policy/index.ts";
@@ -117,6 +117,7 @@ async function startKubelet(
   parts: RunningParts,
 ): Promise<KubeletServer> {
   const isServer = role === "server";
+  const periods = config.kubelet.shutdownPeriods;
   const kubelet = createKubelet({
     world,
     client: connectToApi(api.kubelet, "kubelet"),
@@ -133,6 +134,7 @@ async function startKubelet(
     maxPods: config.maxPods,
     seccompDefault: config.seccompDefault,
     ...config.kubelet,
+    shutdown: periods.length > 0 ? { periods, source: createLogind(world.log) } : undefined,
     labels: { ...(isServer ? { "node-role.kubernetes.io/control-plane": "" } : {}), ...config.labels },
     taints: config.taints,
     clusterDns: config.disabled.has("dns") ? [] : [config.dnsAddress],

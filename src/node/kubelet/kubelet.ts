@@ -2,7 +2,7 @@
  * The kubelet: runs the containers of this node's pods as the API demands, and reports their status to the API. This
  * file joins the parts. What to do about a pod is decided in pod/plan.ts.
  */
-import { hasResourceClaims } from "../../api/index.ts";
+import { hasResourceClaims, isMirrorPod, mirrorAnnotation } from "../../api/index.ts";
 import type { Node, Pod, Taint } from "../../api/types/core.v1.ts";
 import type { World } from "../../lib/base/index.ts";
 import { type Client, createEventRecorder, createInformer, resourceReferences } from "../../api/client/index.ts";
@@ -32,6 +32,9 @@ import { createStatusWriter } from "./pod/status-writer.ts";
 import { createProbeManager } from "./probes/probe-manager.ts";
 import { configurationOf } from "./server/configuration.ts";
 import { createKubeletApi, type KubeletApi } from "./server/routes.ts";
+import { NodeShutdown, type NodeShutdownOptions } from "./shutdown/node-shutdown.ts";
+import { MirrorPods } from "./static/mirror-pods.ts";
+import { StaticPods } from "./static/static-pods.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { ProbeCounts } from "./stats/probe-metrics.ts";
 import { createReports } from "./stats/reports.ts";
@@ -82,6 +85,10 @@ export interface KubeletOptions {
   readonly pluginDirectory?: string;
   /** Calls drivers. Default: gRPC over their sockets. */
   readonly callPlugin?: PluginCall;
+  /** The folder with the manifests of static pods. Absent: none. */
+  readonly manifestDirectory?: string | undefined;
+  /** Absent: a shutdown of the machine does not wait for pods. */
+  readonly shutdown?: Pick<NodeShutdownOptions, "source" | "periods"> | undefined;
   readonly leasePeriodMs?: number;
   readonly leaseDurationSeconds?: number;
 }
@@ -136,6 +143,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
   let isStopped = false;
   const unsubscribe: (() => void)[] = [];
 
+  const allPods = () => [...[...pods.list()].filter((pod) => !isMirrorPod(pod)), ...(parts.staticPods?.pods ?? [])];
   const reports = createReports({
     ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
     ...{
@@ -144,7 +152,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       claimsOf: parts.claimsOf,
       moreMetrics: options.moreMetrics,
     },
-    pods: () => pods.list(),
+    pods: allPods,
   });
 
   return {
@@ -159,28 +167,15 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       await parts.eviction.start();
       await devices.load();
       await drivers.start();
+      await parts.staticPods?.start();
+      void parts.shutdown?.start();
       services.start();
       pods.start();
       await Promise.all([nodeAgent.start(), services.synced, pods.synced]);
       if (isStopped) return;
-      // Pods that were admitted before a restart come first. New ones get the room that is left.
-      const listed = [...pods.list()];
-      await workers.restore(listed.filter(({ status }) => status?.startTime));
-      await workers.removeOrphans(new Set([...pods.list()].map((pod) => pod.metadata.uid!)));
+      unsubscribe.push(await followPods(parts));
       await parts.images.start();
       parts.storage.start();
-      unsubscribe.push(
-        pods.subscribe((change) => {
-          if (change.type === "deleted") return workers.remove(change.object.metadata.uid!);
-          // The informer missed the deletion: another pod has the same name now.
-          const isOther = change.type === "updated" && change.old.metadata.uid !== change.object.metadata.uid;
-          if (isOther) workers.remove(change.old.metadata.uid!);
-          workers.accept(change.object);
-        }),
-      );
-      // Pods that were deleted before the subscription.
-      const present = new Set([...pods.list()].map(({ metadata }) => metadata.uid));
-      for (const { metadata } of listed) if (!present.has(metadata.uid)) workers.remove(metadata.uid!);
     },
     async stop() {
       isStopped = true;
@@ -188,6 +183,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       for (const part of [parts.eviction, parts.storage, parts.images, parts.certificates, reports]) part.stop();
       for (const part of [workers, drivers, devices, parts.probes, nodeAgent, pods, services, parts.references])
         part.stop();
+      for (const part of [parts.staticPods, parts.mirrors, parts.shutdown]) part?.stop();
       await parts.statuses.stop();
       parts.recorder.stop();
       await runtime.close();
@@ -197,7 +193,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       client: options.client,
       nodeName: options.nodeName,
       ...{ runtime, host: options.host },
-      pods: () => pods.list(),
+      pods: allPods,
       runtimePod: (uid) => runtimeCache.pod(uid),
       removeLocalVolume: (handle) => parts.claims.remove(handle),
       imageBlob: (digest) => options.sharedImages?.blob(digest),
@@ -210,6 +206,32 @@ export function createKubelet(options: KubeletOptions): Kubelet {
   };
 }
 
+/** Gives the pods of the API to the workers. The informer must be complete. Resolves with the function that ends this. */
+async function followPods({ pods, workers, mirrors, statuses }: ReturnType<typeof createParts>): Promise<() => void> {
+  const listed = () => [...pods.list()].filter((pod) => !isMirrorPod(pod));
+  const uids = () => new Set(listed().map(({ metadata }) => metadata.uid!));
+  // Pods that were admitted before a restart come first. New ones get the room that is left.
+  const admitted = listed().filter(({ status }) => status?.startTime);
+  await workers.restore(admitted);
+  await workers.removeOrphans(uids());
+  const present = uids();
+  for (const { metadata } of admitted) if (!present.has(metadata.uid!)) workers.remove(metadata.uid!);
+
+  const remove = (pod: Pod) =>
+    isMirrorPod(pod) ? statuses.forget(pod.metadata.uid!) : workers.remove(pod.metadata.uid!);
+  mirrors.sync();
+  return pods.subscribe((change) => {
+    const { object } = change;
+    // The informer missed the deletion: another pod has the same name now.
+    if (change.type === "updated" && change.old.metadata.uid !== object.metadata.uid) remove(change.old);
+    if (change.type === "deleted") remove(object);
+    else if (!isMirrorPod(object)) workers.accept(object);
+    if (!isMirrorPod(object)) return;
+    mirrors.sync();
+    workers.get(object.metadata.annotations?.[mirrorAnnotation])?.wake();
+  });
+}
+
 /** Creates the parts of the kubelet, each with the others that it needs. */
 function createParts(options: KubeletOptions) {
   const { world, client, runtime, host, nodeName, directory } = options;
@@ -217,10 +239,11 @@ function createParts(options: KubeletOptions) {
   const podsDirectory = `${directory}/pods`;
   const podDirectory = (uid: string) => `${podsDirectory}/${uid}`;
   let hostInfo: HostInfo | undefined;
+  const isShuttingDown = (): boolean => shutdown?.isShuttingDown ?? false;
   const { facts, nodeFacts } = createFacts(
     options,
     () => hostInfo!,
-    () => eviction.conditions,
+    () => ({ pressure: eviction.conditions, notReady: isShuttingDown() ? "node is shutting down" : undefined }),
   );
 
   const recorder = createEventRecorder({ world, client, component: "kubelet", host: nodeName });
@@ -291,12 +314,45 @@ function createParts(options: KubeletOptions) {
     ...{ names, podsDirectory, podDirectory, facts, startContainer },
     ...{ logRoot, logs, features },
     node: () => nodeAgent.node,
+    isShuttingDown,
+    staticPods: {
+      report: (pod, status) => staticPods?.report(pod, status),
+      removed: (uid) => staticPods?.removed(uid),
+    },
     admitToNetwork: options.admitToNetwork ?? (() => Promise.resolve(undefined)),
     machineDns: () => hostInfo!.dns,
     pidsLimit: () => hostInfo!.podPidsLimit,
     pressure: () => eviction.conditions,
     extendFence: (pod, sandboxId) => fences.extend(pod, sandboxId),
   });
+
+  const mirrors: MirrorPods = new MirrorPods({
+    ...{ world, client, pods, statuses },
+    staticPods: () => staticPods?.pods ?? [],
+    node: () => (pods.hasSynced ? nodeAgent.node : undefined),
+  });
+  const { manifestDirectory } = options;
+  const staticPods: StaticPods | undefined = manifestDirectory
+    ? new StaticPods({
+        world,
+        host,
+        events,
+        nodeName,
+        workers,
+        runtimeCache,
+        mirrors,
+        isShuttingDown,
+        directory: manifestDirectory,
+      })
+    : undefined;
+  const shutdown: NodeShutdown | undefined =
+    options.shutdown &&
+    new NodeShutdown({
+      ...{ world, events, ...options.shutdown },
+      workers: () => workers.counted,
+      written: (uid) => statuses.written(uid),
+      onChange: () => void nodeAgent.refresh(),
+    });
 
   const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes });
   const evictable = () => workers.evictable;
@@ -330,6 +386,7 @@ function createParts(options: KubeletOptions) {
   return {
     ...{ readHostInfo, recorder, runtimeCache, pods, services, references, claims, drivers, devices, probes, statuses },
     ...{ nodeAgent, workers, probeCounts, storage, eviction, certificates, images: imageCollector },
+    ...{ staticPods, mirrors, shutdown },
     async retryPulls() {
       for (const uid of await images.forgetShared()) workers.get(uid)?.imageArrived();
     },
@@ -340,7 +397,11 @@ function createParts(options: KubeletOptions) {
 }
 
 /** What pods and the Node object tell about this node. */
-function createFacts(options: KubeletOptions, hostInfo: () => HostInfo, pressure: () => EvictionManager["conditions"]) {
+function createFacts(
+  options: KubeletOptions,
+  hostInfo: () => HostInfo,
+  health: () => Pick<NodeFacts, "pressure" | "notReady">,
+) {
   const { nodeName, addresses, runtime } = options;
   const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
   const { thresholds } = options.eviction ?? defaultEviction;
@@ -359,8 +420,7 @@ function createFacts(options: KubeletOptions, hostInfo: () => HostInfo, pressure
       runtimeVersion: hostInfo().runtimeVersion,
       kubeletPort: options.port,
       images: await runtime.images.list(),
-      pressure: pressure(),
-      notReady: undefined,
+      ...health(),
     }),
   };
 }

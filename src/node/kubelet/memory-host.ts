@@ -8,7 +8,8 @@ export interface MemoryHost extends KubeletHost {
   readonly directories: ReadonlySet<string>;
   /** Files of the volumes, by directory. */
   readonly volumes: ReadonlyMap<string, readonly VolumeFile[]>;
-  put(path: string, content: string): void;
+  /** `undefined` removes the file. */
+  put(path: string, content: string | undefined): void;
   /** Creates a socket, or replaces it by one with another id. `undefined` removes it. */
   putSocket(path: string, id: string | undefined): void;
   /** Zero by default. */
@@ -63,6 +64,9 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
     typeof content === "string" ? content : new TextDecoder().decode(content);
   const isBelow = (path: string, root: string) => path === root || path.startsWith(`${root}/`);
   const refused = (target: string) => new Error(`dial tcp ${target}: connect: connection refused`);
+  const notify = (path: string) => {
+    for (const [onChange, directory] of watchers) if (isBelow(path, directory)) onChange();
+  };
   const put = async (path: string, content: Uint8Array | string) => void files.set(path, text(content));
 
   const host: MemoryHost = {
@@ -70,11 +74,15 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
     directories,
     volumes,
     requests,
-    put: (path, content) => void files.set(path, content),
+    put(path, content) {
+      if (content === undefined) files.delete(path);
+      else files.set(path, content);
+      notify(path);
+    },
     putSocket(path, id) {
       if (id === undefined) sockets.delete(path);
       else sockets.set(path, id);
-      for (const [onChange, directory] of watchers) if (isBelow(path, directory)) onChange();
+      notify(path);
     },
     setDiskUsage: (path, usage) => void diskUsages.set(path, usage),
     diskUsage: async (path) => diskUsages.get(path) ?? { bytes: 0, inodes: 0 },

@@ -16,7 +16,15 @@ import { ContainerConfigError } from "./container-config-error.ts";
 import type { EnvironmentVariable } from "./environment.ts";
 import { Expander } from "./expansion.ts";
 import { containerHashAnnotation } from "../pod/plan.ts";
-import { containerHash, describePod, qosClassOf, specOf, units } from "../pod/pod-spec.ts";
+import {
+  containerHash,
+  describePod,
+  isStaticPod,
+  qosClassOf,
+  sourceAnnotation,
+  specOf,
+  units,
+} from "../pod/pod-spec.ts";
 import { roundAnnotation } from "../pod/rounds.ts";
 import { containerCgroupOf, containerSizeOf, podCgroupOf, sizeAnnotation, sizesOf } from "../resize/sizes.ts";
 
@@ -68,7 +76,7 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     dns: dnsConfigOf(pod, names, machineDns),
     portMappings,
     labels: { ...pod.metadata.labels, ...podLabels(pod) },
-    annotations: sizeAnnotations(pod, sizesOf(pod)),
+    annotations: { ...sizeAnnotations(pod, sizesOf(pod)), ...(isStaticPod(pod) ? { [sourceAnnotation]: "file" } : {}) },
     hostNetwork: spec.hostNetwork ?? false,
     hostPid: spec.hostPID ?? false,
     hostIpc: spec.hostIPC ?? false,

@@ -1,7 +1,7 @@
 /** Which pod is evicted from a node under pressure, and what its status says then. Pure. */
 import { formatQuantity, quantityFromValue } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
-import { containersOf, specOf, units } from "../pod/pod-spec.ts";
+import { containersOf, isStaticPod, specOf, units } from "../pod/pod-spec.ts";
 import type { Supplies } from "./pressure.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";
 import { type ContainerUse, type PodUsage, requestOf, resourceOf, type Shortage, usageOf } from "./usage.ts";
@@ -15,7 +15,8 @@ export interface Candidate {
 const systemCriticalPriority = 2_000_000_000;
 
 /** Such pods are never evicted, and are accepted by a node under pressure. */
-export const isCritical = (pod: Pod): boolean => (specOf(pod).priority ?? 0) >= systemCriticalPriority;
+export const isCritical = (pod: Pod): boolean =>
+  isStaticPod(pod) || (specOf(pod).priority ?? 0) >= systemCriticalPriority;
 
 /**
  * The first one is evicted. Upstream's order: pods that cannot be measured, pods that use more than they request, low

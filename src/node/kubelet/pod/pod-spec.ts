@@ -38,6 +38,12 @@ const initRole = (container: Container): ContainerRole => (container.restartPoli
 /** `name_namespace(uid)`, as upstream's messages name a pod. */
 export const describePod = (pod: Pod): string => `${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`;
 
+export const sourceAnnotation = "kubernetes.io/config.source";
+
+/** Any client can set the annotation, but every pod from the API has a resource version. */
+export const isStaticPod = ({ metadata }: Pod): boolean =>
+  metadata.resourceVersion === undefined && metadata.annotations?.[sourceAnnotation] === "file";
+
 export const isTerminalPhase = (phase: string | undefined): boolean => phase === "Succeeded" || phase === "Failed";
 
 export const graceSecondsOf = (pod: Pod): number =>

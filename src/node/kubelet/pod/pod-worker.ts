@@ -18,6 +18,7 @@ import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
 import { PodResize, type ResizeRefusal, type SavedSizes } from "../resize/pod-resize.ts";
+import { shutdownFailure } from "../shutdown/plan.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { ContainerStops } from "./container-stops.ts";
 import {
@@ -506,8 +507,9 @@ export class PodWorker {
   }
 }
 
-/** The kubelet was restarted while it evicted the pod. */
+/** The kubelet was restarted while it evicted the pod, or ended it for a shutdown. */
 function interruptedEviction({ status }: Pod): PodFailure | undefined {
-  if (status?.reason !== "Evicted" || isTerminalPhase(status.phase)) return undefined;
+  if (status?.reason !== "Evicted" && status?.reason !== shutdownFailure.reason) return undefined;
+  if (isTerminalPhase(status.phase)) return undefined;
   return { reason: status.reason, message: status.message ?? "", graceSeconds: 1 };
 }

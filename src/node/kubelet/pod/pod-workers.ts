@@ -4,14 +4,15 @@
  */
 import { isReason } from "../../../api/index.ts";
 import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import type { Node, Pod, PodStatus } from "../../../api/types/core.v1.ts";
 import type { ImageManager } from "../containers/images.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import { readSavedSizes, type SavedSizes } from "../resize/pod-resize.ts";
+import { shutdownRefusal } from "../shutdown/plan.ts";
 import { type ReferenceCache, referencesOf } from "../volumes/configmaps-and-secrets.ts";
 import { admitPod, admitResize, admitToNode, type Refusal, type Room } from "./admission.ts";
-import { isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
+import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerOptions } from "./pod-worker.ts";
 import type { StatusWriter } from "./status-writer.ts";
 import { ignoredFields } from "./supported-fields.ts";
@@ -25,6 +26,9 @@ export interface PodWorkersOptions extends Omit<PodWorkerOptions, "report" | "on
   readonly pressure: () => ReadonlySet<PressureCondition>;
   /** As last read or written. It may be minutes old. */
   readonly node: () => Node | undefined;
+  readonly isShuttingDown: () => boolean;
+  /** Static pods have no API object for their status, and none to delete. */
+  readonly staticPods: { report(pod: Pod, status: PodStatus): void; removed(podUid: string): void };
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
 }
@@ -44,6 +48,11 @@ export class PodWorkers {
 
   get pods(): readonly Pod[] {
     return [...this.#workers.values()].map(({ pod }) => pod);
+  }
+
+  /** Of the pods that are not over. */
+  get counted(): readonly PodWorker[] {
+    return [...this.#workers.values()].filter(({ isCounted }) => isCounted);
   }
 
   /** Pods whose containers run or may start. */
@@ -89,7 +98,7 @@ export class PodWorkers {
     if (known) return this.#update(known, pod);
     const node = this.#options.node();
     // Labels and taints of the Node may have changed since the kubelet read it.
-    if (isNew(pod) && node && admitToNode(pod, node)) void this.#startAfterReading(pod);
+    if (isNew(pod) && !isStaticPod(pod) && node && admitToNode(pod, node)) void this.#startAfterReading(pod);
     else this.#start(pod, undefined);
   }
 
@@ -119,12 +128,13 @@ export class PodWorkers {
   }
 
   #add(pod: Pod, sizes?: SavedSizes): PodWorker {
-    const { statuses } = this.#options;
+    const { statuses, staticPods } = this.#options;
+    const isStatic = isStaticPod(pod);
     const worker = new PodWorker(
       {
         ...this.#options,
-        report: (reported, status) => statuses.set(reported, status),
-        onTerminated: (terminated) => void this.#deleteObject(terminated),
+        report: (reported, status) => (isStatic ? staticPods.report(reported, status) : statuses.set(reported, status)),
+        onTerminated: (terminated) => void (isStatic || this.#deleteObject(terminated)),
         onRemoved: (uid) => this.#forget(uid),
       },
       pod,
@@ -142,18 +152,23 @@ export class PodWorkers {
   }
 
   #start(pod: Pod, refusalByNode: Refusal | undefined): void {
-    const { events, references, pressure, features } = this.#options;
+    const { events, references } = this.#options;
     references.follow(pod.metadata.uid!, referencesOf(pod));
     const worker = this.#add(pod);
-    if (isNew(pod)) {
-      const refusal =
-        refusalByNode ?? admitPod({ pod, ...this.#roomFor(pod), pressure: pressure(), features: features() });
-      if (refusal) {
-        events.pod(pod, "Warning", refusal.reason, refusal.message);
-        worker.fail({ reason: refusal.reason, message: `Pod was rejected: ${refusal.message}` });
-      } else for (const message of ignoredFields(pod)) events.pod(pod, "Warning", "FieldIgnored", message);
+    const refusal = isNew(pod) ? (refusalByNode ?? this.#admit(pod)) : undefined;
+    if (refusal) {
+      events.pod(pod, "Warning", refusal.reason, refusal.message);
+      worker.fail({ reason: refusal.reason, message: `Pod was rejected: ${refusal.message}` });
+    } else if (isNew(pod)) {
+      for (const message of ignoredFields(pod)) events.pod(pod, "Warning", "FieldIgnored", message);
     }
     worker.wake();
+  }
+
+  #admit(pod: Pod): Refusal | undefined {
+    const { isShuttingDown, pressure, features } = this.#options;
+    if (isShuttingDown()) return shutdownRefusal;
+    return admitPod({ pod, ...this.#roomFor(pod), pressure: pressure(), features: features() });
   }
 
   async #startAfterReading(first: Pod): Promise<void> {
@@ -187,9 +202,13 @@ export class PodWorkers {
     if (deferred.some(({ isDeferred }) => !isDeferred)) this.#allocateDeferred();
   }
 
-  #roomFor({ metadata: { uid } }: Pod): Room {
-    const others = [...this.#workers.values()].filter((each) => each.isCounted && each.pod.metadata.uid !== uid);
-    return { others: others.map((each) => each.pod), allocatable: this.#options.facts().allocatable };
+  /** Pods of the API cannot keep a static pod out. */
+  #roomFor(pod: Pod): Room {
+    const counts = (other: Pod) => other.metadata.uid !== pod.metadata.uid && (isStaticPod(other) || !isStaticPod(pod));
+    return {
+      others: this.counted.map((each) => each.pod).filter(counts),
+      allocatable: this.#options.facts().allocatable,
+    };
   }
 
   /** The pod is down. Its last status is written before the object goes. */
@@ -217,6 +236,7 @@ export class PodWorkers {
     references.follow(uid, []);
     images.forget(uid);
     statuses.forget(uid);
+    this.#options.staticPods.removed(uid);
   }
 }
 

@@ -151,7 +151,7 @@ export const versionOf = (pod: Pod): bigint => BigInt(pod.metadata.resourceVersi
  * Keeps the conditions of other clients, and the transition time of each condition that does not change. `wanted` may
  * come from an older copy of the pod; without this, two copies with different times would overwrite each other forever.
  */
-function mergeConditions(wanted: PodStatus, current: PodStatus | undefined): PodStatus {
+export function mergeConditions(wanted: PodStatus, current: PodStatus | undefined): PodStatus {
   const before = new Map((current?.conditions ?? []).map((condition) => [condition.type, condition]));
   const own = (wanted.conditions ?? []).map((condition) => {
     const { status, lastTransitionTime } = before.get(condition.type) ?? {};

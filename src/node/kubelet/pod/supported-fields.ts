@@ -3,7 +3,7 @@ import type { Pod } from "../../../api/types/core.v1.ts";
 import type { RuntimeVersion } from "../../runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
 import type { Refusal } from "./admission.ts";
-import { containersOf, specOf } from "./pod-spec.ts";
+import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 
 const appArmorAnnotation = "container.apparmor.security.beta.kubernetes.io/";
 
@@ -31,6 +31,7 @@ export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | 
 
 /** Messages about the fields that have no effect on this node. */
 export function ignoredFields(pod: Pod): readonly string[] {
+  const { nodeSelector, affinity, hostNetwork } = specOf(pod);
   const hasSctpHostPort = containersOf(pod).some(({ container: { ports } }) =>
     ports?.some(({ hostPort, protocol }) => hostPort && protocol === "SCTP"),
   );
@@ -39,8 +40,11 @@ export function ignoredFields(pod: Pod): readonly string[] {
     ...(appArmorTypesOf(pod).includes("RuntimeDefault")
       ? ["appArmorProfile: this node applies no AppArmor profiles"]
       : []),
+    ...(isStaticPod(pod) && (nodeSelector ?? affinity)
+      ? ["nodeSelector, affinity: a static pod runs where its file is"]
+      : []),
     ...(hasSeLinux ? ["seLinuxOptions: this node sets no SELinux labels"] : []),
-    ...(hasSctpHostPort && !specOf(pod).hostNetwork ? ["hostPort: this node forwards no SCTP ports"] : []),
+    ...(hasSctpHostPort && !hostNetwork ? ["hostPort: this node forwards no SCTP ports"] : []),
   ];
 }
 

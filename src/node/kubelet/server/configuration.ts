@@ -8,6 +8,7 @@ export interface Settings {
   readonly seccompDefault?: boolean;
   readonly podPidsLimit?: number | undefined;
   readonly leaseDurationSeconds?: number;
+  readonly manifestDirectory?: string | undefined;
 }
 
 export function configurationOf(options: Settings): object {
@@ -25,6 +26,7 @@ export function configurationOf(options: Settings): object {
       clusterDomain,
       maxPods,
       ...{ podPidsLimit, seccompDefault },
+      staticPodPath: options.manifestDirectory,
       nodeLeaseDurationSeconds: leaseDurationSeconds,
     },
     ...{ cgroupDriver: "cgroupfs", enableServer: true, enableDebuggingHandlers: true },

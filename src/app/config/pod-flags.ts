@@ -1,0 +1,62 @@
+/** Static pods, and what happens to pods when the machine goes down. Names are those of upstream's kubelet. */
+import { resolve } from "node:path";
+import type { ShutdownPeriod } from "../../node/kubelet/index.ts";
+import { ConfigError } from "./config-error.ts";
+import type { FlagValues } from "./flags.ts";
+import type { NodeFlag } from "./node-flag.ts";
+import * as read from "./read-flag.ts";
+
+export const podFlags = {
+  manifestDirectory: {
+    flag: "--pod-manifest-path <folder>",
+    description: "run the pods in the files of this folder, also without an API server",
+    isRare: true,
+    read: (text: string) => resolve(text),
+  },
+  shutdownPeriodMs: {
+    flag: "--shutdown-grace-period <time>",
+    description: "how long a shutdown of the machine waits for pods to end (needs systemd-logind)",
+    isRare: true,
+    default: "0s",
+    read: read.duration(0),
+  },
+  criticalShutdownPeriodMs: {
+    flag: "--shutdown-grace-period-critical-pods <time>",
+    description: "… the last part of it, for critical pods",
+    isRare: true,
+    default: "0s",
+    read: read.duration(0),
+  },
+  shutdownPeriodsByPriority: {
+    flag: "--shutdown-grace-period-by-pod-priority <times>",
+    description: "instead of these two: 0=30s,100000=10s,…",
+    isRare: true,
+    readList: (texts) => texts,
+  },
+} as const satisfies Readonly<Record<string, NodeFlag>>;
+
+const criticalPriority = 2_000_000_000;
+
+/** Empty: a shutdown does not wait. */
+export function shutdownPeriods(values: FlagValues): readonly ShutdownPeriod[] {
+  const { shutdownPeriodMs: allMs, criticalShutdownPeriodMs: criticalMs, shutdownPeriodsByPriority: listed } = values;
+  if (criticalMs > allMs) {
+    throw new ConfigError(
+      "--shutdown-grace-period-critical-pods is a part of --shutdown-grace-period, which is shorter",
+    );
+  }
+  if (allMs === 0) return listed.map(readPeriod);
+  if (listed.length > 0) throw new ConfigError(`${byPriority} replaces --shutdown-grace-period; leave one of them out`);
+  return [
+    { priority: 0, periodMs: allMs - criticalMs },
+    { priority: criticalPriority, periodMs: criticalMs },
+  ];
+}
+
+const byPriority = "--shutdown-grace-period-by-pod-priority";
+
+function readPeriod(text: string): ShutdownPeriod {
+  const [, priority, time] = /^(-?\d+)=(.*)$/.exec(text) ?? [];
+  if (time === undefined) throw new ConfigError(`${byPriority} ${JSON.stringify(text)}: write it like 1000=30s`);
+  return { priority: Number(priority), periodMs: read.duration(0)(time, byPriority) };
+}

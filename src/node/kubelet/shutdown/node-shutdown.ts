@@ -1,0 +1,108 @@
+/** Graceful node shutdown: holds the machine up while its pods end, and tells the API why they did. */
+import { within, type World } from "../../../lib/base/index.ts";
+import type { KubeletEvents } from "../events.ts";
+import { graceSecondsOf } from "../pod/pod-spec.ts";
+import type { PodWorker } from "../pod/pod-worker.ts";
+import { shutdownFailure, shutdownGroups, type ShutdownPeriod, totalMs } from "./plan.ts";
+
+/** What announces and delays the shutdown of the machine. `edge/logind.ts` is the real one. */
+export interface ShutdownSource {
+  /**
+   * From now on a shutdown waits for `release`. `onChange(false)`: it was called off. Resolves with the longest time that
+   * it waits, in milliseconds.
+   */
+  watch(onChange: (isShuttingDown: boolean) => void): Promise<number>;
+  /** Lets the present shutdown go on. If it is called off, the next one waits again. */
+  release(): void;
+  close(): void;
+}
+
+export interface NodeShutdownOptions {
+  readonly world: World;
+  readonly events: KubeletEvents;
+  readonly source: ShutdownSource;
+  readonly periods: readonly ShutdownPeriod[];
+  readonly workers: () => readonly PodWorker[];
+  /** Resolves when the API has the pod's last status. */
+  readonly written: (podUid: string) => Promise<void>;
+  readonly onChange: () => void;
+}
+
+/** For the last writes to the API, which may be down already. */
+const writesMs = 1000;
+
+export class NodeShutdown {
+  readonly #options: NodeShutdownOptions;
+  /** Stands for the present shutdown. */
+  #present: object | undefined;
+  #availableMs = Number.POSITIVE_INFINITY;
+
+  constructor(options: NodeShutdownOptions) {
+    this.#options = options;
+  }
+
+  get isShuttingDown(): boolean {
+    return this.#present !== undefined;
+  }
+
+  /** Never rejects: a node on which this does not work still runs pods. */
+  async start(): Promise<void> {
+    const { source, periods } = this.#options;
+    try {
+      this.#availableMs = await source.watch((isShuttingDown) => this.#change(isShuttingDown));
+      if (this.#availableMs >= totalMs(periods)) return;
+      const [has, needs] = [this.#availableMs, totalMs(periods)].map((ms) => Math.ceil(ms / 1000));
+      this.#warn(
+        `a shutdown waits only ${has} s for pods; set InhibitDelayMaxSec=${needs} in /etc/systemd/logind.conf`,
+      );
+    } catch (error) {
+      this.#warn(`a shutdown does not wait for pods: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+
+  stop(): void {
+    this.#present = undefined;
+    this.#options.source.close();
+  }
+
+  #change(isShuttingDown: boolean): void {
+    const { events, onChange } = this.#options;
+    if (isShuttingDown === this.isShuttingDown) return;
+    this.#present = isShuttingDown ? {} : undefined;
+    events.node(
+      "Normal",
+      "Shutdown",
+      `Shutdown manager detected shutdown ${isShuttingDown ? "event" : "cancellation"}`,
+    );
+    onChange();
+    if (isShuttingDown) void this.#endPods();
+  }
+
+  async #endPods(): Promise<void> {
+    const { world, source, periods, workers, written } = this.#options;
+    const shutdown = this.#present;
+    const wait = (ms: number, all: readonly Promise<void>[]) =>
+      within(world.clock, ms, { result: Promise.all(all), late: undefined });
+    const all = workers();
+    for (const { periodMs, members } of shutdownGroups(periods, all, this.#availableMs)) {
+      for (const worker of members) {
+        worker.fail({ ...shutdownFailure, graceSeconds: Math.min(graceSecondsOf(worker.pod), periodMs / 1000) });
+      }
+      await wait(
+        periodMs,
+        members.map(({ down }) => down),
+      );
+      if (this.#present !== shutdown) return;
+    }
+    await wait(
+      writesMs,
+      all.map(({ pod, down }) => down.then(() => written(pod.metadata.uid!))),
+    );
+    if (this.#present === shutdown) source.release();
+  }
+
+  #warn(message: string): void {
+    this.#options.world.log.warn(message);
+    this.#options.events.node("Warning", "ShutdownNotDelayed", message);
+  }
+}

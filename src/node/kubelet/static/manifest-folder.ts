@@ -1,0 +1,97 @@
+/** Reads the folder of manifests whenever it changes. */
+import { keyOf } from "../../../api/index.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import { type Cancel, repeat, type World } from "../../../lib/base/index.ts";
+import type { KubeletEvents } from "../events.ts";
+import type { KubeletHost } from "../host.ts";
+import { staticPodOf } from "./manifest.ts";
+
+export interface ManifestFolderOptions {
+  readonly world: World;
+  readonly host: KubeletHost;
+  readonly events: KubeletEvents;
+  readonly nodeName: string;
+  readonly directory: string;
+  /** All pods of the folder by `namespace/name`, after each reading. */
+  readonly onRead: (pods: ReadonlyMap<string, Pod>) => void;
+}
+
+/** The watch misses changes of the targets of symbolic links, and ends when the folder is replaced. */
+const rereadMs = 20_000;
+const fileBytesMax = 3 * 2 ** 20;
+
+export class ManifestFolder {
+  readonly #options: ManifestFolderOptions;
+  /** By file name: the last valid content. A file that is being written, or that has a mistake, stops no pod. */
+  #pods = new Map<string, Pod>();
+  /** By file name: the problem that was reported last. */
+  #problems = new Map<string, string>();
+  #reading: Promise<void> = Promise.resolve();
+  #isQueued = false;
+  #cancels: Cancel[] = [];
+
+  constructor(options: ManifestFolderOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves after the first reading. */
+  async start(): Promise<void> {
+    const { world, host, directory } = this.#options;
+    if ((await host.list(directory)).length === 0) await host.makeDirectory(directory, 0o700);
+    this.#cancels = [
+      host.watch(directory, () => void this.#queue()),
+      repeat(world.clock, rereadMs, () => this.#queue()),
+    ];
+    await this.#queue();
+  }
+
+  stop(): void {
+    for (const cancel of this.#cancels) cancel();
+  }
+
+  /** One reading at a time, and one more after it if something has changed meanwhile. */
+  #queue(): Promise<void> {
+    if (this.#isQueued) return this.#reading;
+    this.#isQueued = true;
+    const { world, directory } = this.#options;
+    this.#reading = this.#reading
+      .then(() => this.#read())
+      .catch((error: unknown) => world.log.warn("the folder of static pods cannot be read", { directory, error }));
+    return this.#reading;
+  }
+
+  async #read(): Promise<void> {
+    this.#isQueued = false;
+    const { host, directory, nodeName, onRead } = this.#options;
+    const [byFile, byKey, problems] = [new Map<string, Pod>(), new Map<string, Pod>(), new Map<string, string>()];
+    for (const name of (await host.list(directory)).filter(isManifestName).toSorted()) {
+      let pod = this.#pods.get(name);
+      try {
+        const bytes = await host.readFile(`${directory}/${name}`, fileBytesMax);
+        pod = bytes && staticPodOf(bytes, nodeName);
+      } catch (error) {
+        problems.set(name, error instanceof Error ? error.message : String(error));
+      }
+      if (!pod) continue;
+      byFile.set(name, pod);
+      if (byKey.has(keyOf(pod))) problems.set(name, `an earlier file has the pod ${keyOf(pod)}`);
+      else byKey.set(keyOf(pod), pod);
+    }
+    this.#pods = byFile;
+    this.#report(problems);
+    onRead(byKey);
+  }
+
+  #report(problems: Map<string, string>): void {
+    const { world, events, directory } = this.#options;
+    for (const [name, problem] of problems) {
+      if (this.#problems.get(name) === problem) continue;
+      world.log.warn("the manifest of a static pod is not used", { file: `${directory}/${name}`, problem });
+      events.node("Warning", "InvalidStaticPod", `${directory}/${name}: ${problem}`);
+    }
+    this.#problems = problems;
+  }
+}
+
+/** Editors leave hidden files and backups with other endings. */
+const isManifestName = (name: string): boolean => /^[^.].*\.(yaml|yml|json)$/.test(name);

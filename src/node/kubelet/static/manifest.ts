@@ -1,0 +1,83 @@
+/** From a file in the folder of manifests to a static pod, and from that to its mirror pod. Pure. */
+import { createHash } from "node:crypto";
+import {
+  decodeBody,
+  fenceAfterMs,
+  hasResourceClaims,
+  invalid,
+  kinds,
+  mirrorAnnotation,
+  validateForCreate,
+  yamlMediaType,
+} from "../../../api/index.ts";
+import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { sourceAnnotation, specOf } from "../pod/pod-spec.ts";
+import { referencesOf } from "../volumes/configmaps-and-secrets.ts";
+
+/**
+ * The pod is called `<name>-<node>`. Its uid is a hash of the manifest's content, so a changed manifest is another pod.
+ * Throws for a file that is no valid pod, or that needs the API.
+ */
+export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
+  const { object, problems } = decodeBody<Pod>({ bytes, contentType: yamlMediaType, type: kinds.pods.type });
+  if (object.kind !== "Pod") throw new Error("the file must have one object with apiVersion v1 and kind Pod");
+  if (problems.length > 0) throw new Error(problems.join(", "));
+  const { name, namespace = "default", labels, annotations } = object.metadata ?? {};
+  if (!name) throw new Error("metadata.name is missing");
+  const given = { name: `${name}-${nodeName}`, namespace, labels, annotations };
+  // Without defaults, which may change with an upgrade.
+  const uid = createHash("sha256")
+    .update(JSON.stringify([given, object.spec]))
+    .digest("hex")
+    .slice(0, 32);
+  const own = { [sourceAnnotation]: "file", "kubernetes.io/config.hash": uid };
+  const pod: Pod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { ...given, uid, annotations: { ...annotations, ...own } },
+    spec: { ...specOf(object), nodeName },
+  };
+  kinds.pods.defaults?.(pod);
+  kinds.pods.prepareForCreate?.(pod, { nowMs: 0, username: "", groups: [] });
+  const errors = validateForCreate(kinds.pods, pod);
+  if (errors.length > 0) throw invalid({ group: "", kind: "Pod", name: given.name }, errors);
+  const need = needOfApi(pod);
+  if (need) throw new Error(`a static pod runs without the API, so it cannot have ${need}`);
+  return pod;
+}
+
+const localVolumes = ["emptyDir", "hostPath", "downwardAPI", "projected", "image", "nfs"] as const;
+
+function needOfApi(pod: Pod): string | undefined {
+  const { serviceAccountName, runtimeClassName, volumes = [] } = specOf(pod);
+  const [reference] = referencesOf(pod);
+  if (reference) return `the ${reference.kind} ${reference.name}`;
+  if (serviceAccountName) return "a service account";
+  if (runtimeClassName) return "a runtime class";
+  if (hasResourceClaims(pod)) return "resource claims";
+  if (fenceAfterMs(pod) !== undefined) return "a fence";
+  const other = volumes.find(
+    (each) =>
+      !localVolumes.some((type) => each[type]) || each.projected?.sources?.some(({ downwardAPI }) => !downwardAPI),
+  );
+  return other && `the volume ${other.name}`;
+}
+
+/** The Node owns it, so it is deleted with the Node. */
+export function mirrorPodOf({ metadata, spec }: Pod, node: Node): Pod {
+  const { name, namespace, labels, uid = "" } = metadata;
+  const owner = {
+    apiVersion: "v1",
+    kind: "Node",
+    name: node.metadata.name!,
+    uid: node.metadata.uid!,
+    controller: true,
+  };
+  const annotations = { ...metadata.annotations, [mirrorAnnotation]: uid };
+  return {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name, namespace, labels, annotations, ownerReferences: [owner] },
+    spec,
+  };
+}

@@ -1,0 +1,90 @@
+/**
+ * Mirror pods show static pods in the API. They are only a view: one that is deleted or differs is created again, and one
+ * without a static pod is deleted.
+ */
+import { isMirrorPod, isReason, keyOf, mirrorAnnotation } from "../../../api/index.ts";
+import { type Client, type Informer, resourceReferences } from "../../../api/client/index.ts";
+import type { Node, Pod, PodStatus } from "../../../api/types/core.v1.ts";
+import type { Cancel, World } from "../../../lib/base/index.ts";
+import { isTerminalPhase } from "../pod/pod-spec.ts";
+import type { StatusWriter } from "../pod/status-writer.ts";
+import { mirrorPodOf } from "./manifest.ts";
+
+export interface MirrorPodsOptions {
+  readonly world: World;
+  readonly client: Client;
+  /** Of this node. */
+  readonly pods: Informer<Pod>;
+  readonly statuses: StatusWriter;
+  readonly staticPods: () => readonly Pod[];
+  /** Undefined until the Node is registered and `pods` is complete. */
+  readonly node: () => Node | undefined;
+}
+
+const retryMs = 2_000;
+
+export class MirrorPods {
+  readonly #options: MirrorPodsOptions;
+  /** By uid: the static pods and mirror pods about which a request was sent lately. */
+  readonly #busy = new Map<string, Cancel>();
+  #isStopped = false;
+
+  constructor(options: MirrorPodsOptions) {
+    this.#options = options;
+  }
+
+  /** The current mirror pod of a static pod. */
+  of(pod: Pod): Pod | undefined {
+    const mirror = this.#options.pods.get(keyOf(pod));
+    if (mirror?.metadata.annotations?.[mirrorAnnotation] !== pod.metadata.uid) return undefined;
+    // A phase is final, but a static pod runs again after a reboot.
+    const isOver = isTerminalPhase(mirror!.status?.phase) && !isTerminalPhase(pod.status?.phase);
+    return isOver || mirror!.metadata.deletionTimestamp ? undefined : mirror;
+  }
+
+  setStatus(pod: Pod, status: PodStatus): void {
+    const mirror = this.of({ ...pod, status });
+    if (!mirror) return;
+    const { startTime = status.startTime } = mirror.status ?? {};
+    this.#options.statuses.set(mirror, { ...status, startTime, observedGeneration: mirror.metadata.generation });
+  }
+
+  /** Call this when a static pod or a mirror pod has changed. */
+  sync(): void {
+    const { client, pods, staticPods } = this.#options;
+    const node = this.#options.node();
+    if (!node || this.#isStopped) return;
+    const byKey = new Map(staticPods().map((pod) => [keyOf(pod), pod]));
+    for (const mirror of pods.list()) {
+      const pod = byKey.get(keyOf(mirror));
+      if (!isMirrorPod(mirror) || (pod && this.of(pod))) continue;
+      const { name = "", namespace, uid = "" } = mirror.metadata;
+      const options = { gracePeriodSeconds: 0, preconditions: { uid } };
+      this.#request(mirror, () => client.delete(resourceReferences.pods, { name, namespace }, options));
+    }
+    for (const [key, pod] of byKey) {
+      if (pods.get(key) || pod.metadata.deletionTimestamp) continue;
+      this.#request(pod, () => client.create(resourceReferences.pods, mirrorPodOf(pod, node)));
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const cancel of this.#busy.values()) cancel();
+  }
+
+  /** One request for a pod in `retryMs`, also against a client that deletes its mirror pod again and again. */
+  #request(pod: Pod, send: () => Promise<unknown>): void {
+    const { world } = this.#options;
+    const id = pod.metadata.uid!;
+    if (this.#busy.has(id)) return;
+    const again = () => {
+      this.#busy.delete(id);
+      this.sync();
+    };
+    this.#busy.set(id, world.clock.after(retryMs, again));
+    send().catch((error: unknown) => {
+      if (!isReason(error, "Conflict")) world.log.warn("a mirror pod was not written", { pod: keyOf(pod), error });
+    });
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Static pods: the kubelet runs them from files, with or without an API server. Their status is kept in memory, and
+ * copied to their mirror pods.
+ */
+import { formatTime, keyOf, semanticallyEqual } from "../../../api/index.ts";
+import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
+import { graceSecondsOf, sourceAnnotation } from "../pod/pod-spec.ts";
+import type { PodWorkers } from "../pod/pod-workers.ts";
+import type { RuntimeCache } from "../pod/runtime-cache.ts";
+import { mergeConditions } from "../pod/status-writer.ts";
+import { isEndedByShutdown } from "../shutdown/plan.ts";
+import { ManifestFolder, type ManifestFolderOptions } from "./manifest-folder.ts";
+import type { MirrorPods } from "./mirror-pods.ts";
+
+export interface StaticPodsOptions extends Omit<ManifestFolderOptions, "onRead"> {
+  readonly workers: PodWorkers;
+  readonly runtimeCache: RuntimeCache;
+  readonly mirrors: MirrorPods;
+  readonly isShuttingDown: () => boolean;
+}
+
+export class StaticPods {
+  readonly #options: StaticPodsOptions;
+  readonly #folder: ManifestFolder;
+  /** By `namespace/name`, as the files have them. */
+  #wanted: ReadonlyMap<string, Pod> = new Map();
+  /** By uid: the pods that have a worker, with their status. */
+  readonly #running = new Map<string, Pod>();
+
+  constructor(options: StaticPodsOptions) {
+    this.#options = options;
+    this.#folder = new ManifestFolder({
+      ...options,
+      onRead: (pods) => {
+        this.#wanted = pods;
+        this.#reconcile();
+      },
+    });
+  }
+
+  get pods(): readonly Pod[] {
+    return [...this.#running.values()];
+  }
+
+  async start(): Promise<void> {
+    const { runtimeCache } = this.#options;
+    // Files may have changed while no kubelet ran. These pods have no spec until their file is found.
+    for (const uid of await runtimeCache.uids()) {
+      const [sandbox] = (await runtimeCache.pod(uid)).sandboxes;
+      if (sandbox?.annotations[sourceAnnotation] !== "file") continue;
+      const { podName: name, podNamespace: namespace, annotations } = sandbox;
+      this.#running.set(uid, { metadata: { uid, name, namespace, annotations } });
+    }
+    await this.#folder.start();
+  }
+
+  stop(): void {
+    this.#folder.stop();
+  }
+
+  /** The pod's worker has a new status. */
+  report({ metadata }: Pod, status: PodStatus): void {
+    const pod = this.#running.get(metadata.uid!);
+    if (!pod) return;
+    const { mirrors } = this.#options;
+    // Readiness gates are conditions that other clients write to the mirror pod.
+    const next = { ...pod, status: mergeConditions(status, mirrors.of(pod)?.status ?? pod.status) };
+    mirrors.setStatus(pod, status);
+    this.#update(next);
+  }
+
+  /** Nothing is left of a pod, so another one with its name may start. */
+  removed(uid: string): void {
+    if (this.#running.delete(uid)) this.#reconcile();
+  }
+
+  #reconcile(): void {
+    const { workers, mirrors, isShuttingDown } = this.#options;
+    for (const [uid, pod] of this.#running) {
+      const wanted = this.#wanted.get(keyOf(pod));
+      // A shutdown may be called off.
+      const isCurrent = wanted?.metadata.uid === uid && (isShuttingDown() || !isEndedByShutdown(pod));
+      if (!isCurrent) this.#end(pod);
+      else if (!workers.get(uid)) this.#running.delete(uid);
+    }
+    const taken = new Set(this.pods.map(keyOf));
+    for (const [key, pod] of this.#wanted) if (!taken.has(key)) this.#update(pod);
+    mirrors.sync();
+  }
+
+  #end(pod: Pod): void {
+    const { world, workers } = this.#options;
+    if (pod.metadata.deletionTimestamp) return;
+    const deletionTimestamp = formatTime(world.clock.now() + graceSecondsOf(pod) * 1000);
+    this.#update({ spec: { containers: [] }, ...pod, metadata: { ...pod.metadata, deletionTimestamp } });
+    void workers.get(pod.metadata.uid)!.down.then(() => workers.remove(pod.metadata.uid!));
+  }
+
+  #update(pod: Pod): void {
+    if (semanticallyEqual(pod, this.#running.get(pod.metadata.uid!))) return;
+    this.#running.set(pod.metadata.uid!, pod);
+    this.#options.workers.accept(pod);
+  }
+}

@@ -1,0 +1,114 @@
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
+import { container, isReady, namesOf, remove, statusOf } from "./pods.ts";
+
+const manifestDirectory = "/etc/manifests";
+const file = `${manifestDirectory}/web.yaml`;
+const mirror = `web-${nodeName}`;
+const manifest = (name: string, spec: object = {}) =>
+  JSON.stringify({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "web" },
+    spec: { containers: [container(name)], ...spec },
+  });
+const untilRunning = (t: TestKubelet, ...names: string[]) =>
+  t.eventually(async () => (await namesOf(t, "running")).join() === names.join());
+
+describe("a static pod", () => {
+  test("is shown by a mirror pod, whose deletion does not touch it", async () => {
+    await using t = await startKubelet({ manifestDirectory });
+    t.host.put(file, manifest("app"));
+    const first = await t.until(mirror, isReady);
+    expect(first.metadata.ownerReferences).toMatchObject([{ kind: "Node", name: nodeName }]);
+    await remove(t, mirror);
+    await t.restart();
+    const second = await t.until(mirror, (each) => isReady(each) && each!.metadata.uid !== first.metadata.uid);
+    expect(statusOf(second, "app")!.containerID).toBe(statusOf(first, "app")!.containerID);
+    t.host.put(file, undefined);
+    await t.until(mirror, (each) => each === undefined);
+    expect(await t.runtime.listSandboxes()).toEqual([]);
+  });
+
+  test("starts and is replaced without an API server, the old one first", async () => {
+    await using t = await startKubelet({ manifestDirectory, simulation: { script: () => ({ stopDelayMs: 5000 }) } });
+    t.isLost = () => true;
+    t.host.put(file, manifest("one"));
+    await untilRunning(t, "one");
+    await t.kubelet.stop();
+    t.host.put(file, manifest("two"));
+    const restarted = t.restart();
+    await t.eventually(() => t.runtime.calls["stopContainer"] === 1);
+    expect(await namesOf(t, "running")).toEqual(["one"]);
+    await t.world.advance(5000);
+    await untilRunning(t, "two");
+    t.isLost = () => false;
+    await t.until(mirror, (each) => statusOf(each, "two")?.ready === true);
+    await restarted;
+  });
+
+  test.each([
+    ["{{", ""],
+    [manifest("app", { containerz: [] }), 'unknown field "spec.containerz"'],
+    [manifest("APP"), "spec.containers[0].name: Invalid value"],
+    [manifest("app", { imagePullSecrets: [{ name: "s" }] }), "cannot have the Secret s"],
+  ])("goes on when its file becomes %j", async (text, message) => {
+    await using t = await startKubelet({ manifestDirectory });
+    t.host.put(file, manifest("app"));
+    await t.until(mirror, isReady);
+    t.host.put(file, text);
+    expect((await t.events(nodeName)).find((each) => each.startsWith(`InvalidStaticPod: ${file}`))).toContain(message);
+    expect(t.runtime.calls["stopContainer"]).toBeUndefined();
+  });
+
+  test("cannot be made through the API", async () => {
+    await using t = await startKubelet();
+    const annotations = { "kubernetes.io/config.mirror": "x", "kubernetes.io/config.source": "file" };
+    await t.createPod("forged", {}, { annotations });
+    await t.until("forged", (each) => each === undefined);
+    expect(t.runtime.calls["runSandbox"]).toBeUndefined();
+  });
+});
+
+test("a shutdown ends pods by priority, keeps new ones out, and can be called off", async () => {
+  let announce!: (isShuttingDown: boolean) => void;
+  let releasedAtMs: number | undefined;
+  const source = {
+    watch: async (onChange: typeof announce) => ((announce = onChange), 60_000),
+    release: () => void (releasedAtMs = t.world.clock.now()),
+    close: () => undefined,
+  };
+  const periods = [
+    { priority: 0, periodMs: 20_000 },
+    { priority: 1000, periodMs: 10_000 },
+  ];
+  const simulation = { script: ({ name }: { name: string }) => ({ stopDelayMs: name === "slow" ? Infinity : 3000 }) };
+  await using t: TestKubelet = await startKubelet({ manifestDirectory, shutdown: { source, periods }, simulation });
+  const readyOfNode = async () =>
+    (await t.client.get(resourceReferences.nodes, { name: nodeName })).status!.conditions!.find(
+      ({ type }) => type === "Ready",
+    );
+  await t.client.create(resourceReferences.priorityClasses, { metadata: { name: "high" }, value: 1000 });
+  t.host.put(file, manifest("static"));
+  await t.createPod("low", { containers: [container("slow")] });
+  await t.createPod("high", { priorityClassName: "high" });
+  for (const name of ["low", "high", mirror]) await t.until(name, isReady);
+
+  const beganMs = t.world.clock.now();
+  announce(true);
+  await t.createPod("late", {});
+  expect((await t.untilPhase("late", "Failed")).status!.reason).toBe("NodeShutdown");
+  expect(await readyOfNode()).toMatchObject({ status: "False", message: "node is shutting down" });
+  const { status } = await t.untilPhase("low", "Failed");
+  expect(status!.reason).toBe("Terminated");
+  expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
+  expect(await namesOf(t, "running")).toEqual(["app"]);
+  await t.untilPhase("high", "Failed");
+  await t.eventually(() => releasedAtMs !== undefined);
+  expect(Math.floor((releasedAtMs! - beganMs) / 1000)).toBe(23);
+
+  announce(false);
+  await t.until(mirror, isReady);
+  expect(await readyOfNode()).toMatchObject({ status: "True" });
+});
