@@ -2,7 +2,6 @@
 import { resolve } from "node:path";
 import type { ShutdownPeriod } from "../../node/kubelet/index.ts";
 import { ConfigError } from "./config-error.ts";
-import type { FlagValues } from "./flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import * as read from "./read-flag.ts";
 
@@ -38,7 +37,11 @@ export const podFlags = {
 const criticalPriority = 2_000_000_000;
 
 /** Empty: a shutdown does not wait. */
-export function shutdownPeriods(values: FlagValues): readonly ShutdownPeriod[] {
+export function shutdownPeriods(values: {
+  readonly shutdownPeriodMs: number;
+  readonly criticalShutdownPeriodMs: number;
+  readonly shutdownPeriodsByPriority: readonly string[];
+}): readonly ShutdownPeriod[] {
   const { shutdownPeriodMs: allMs, criticalShutdownPeriodMs: criticalMs, shutdownPeriodsByPriority: listed } = values;
   if (criticalMs > allMs) {
     throw new ConfigError(

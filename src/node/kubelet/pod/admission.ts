@@ -6,7 +6,7 @@ import type { PressureCondition } from "../eviction/pressure.ts";
 import { isCritical } from "../eviction/ranking.ts";
 import type { ResizeRefusal } from "../resize/pod-resize.ts";
 import { amountOf, podRequests, qosClassOf, specOf, units } from "./pod-spec.ts";
-import { unsupportedField } from "./supported-fields.ts";
+import { type Refusal, unsupportedField } from "./supported-fields.ts";
 
 export interface Room {
   /** Admitted pods that are not over, with their allocated sizes. */
@@ -19,11 +19,6 @@ export interface AdmissionInput extends Room {
   /** Of the node. */
   readonly pressure: ReadonlySet<PressureCondition>;
   readonly features: RuntimeVersion;
-}
-
-export interface Refusal {
-  readonly reason: string;
-  readonly message: string;
 }
 
 /** Upstream's list of safe sysctls: each affects only its own pod. */

@@ -11,11 +11,11 @@ import type { PressureCondition } from "../eviction/pressure.ts";
 import { readSavedSizes, type SavedSizes } from "../resize/pod-resize.ts";
 import { shutdownRefusal } from "../shutdown/plan.ts";
 import { type ReferenceCache, referencesOf } from "../volumes/configmaps-and-secrets.ts";
-import { admitPod, admitResize, admitToNode, type Refusal, type Room } from "./admission.ts";
+import { admitPod, admitResize, admitToNode, type Room } from "./admission.ts";
 import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerOptions } from "./pod-worker.ts";
 import type { StatusWriter } from "./status-writer.ts";
-import { ignoredFields } from "./supported-fields.ts";
+import { ignoredFields, type Refusal } from "./supported-fields.ts";
 
 export interface PodWorkersOptions extends Omit<PodWorkerOptions, "report" | "onTerminated" | "onRemoved"> {
   readonly client: Client;

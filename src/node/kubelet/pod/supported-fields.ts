@@ -2,8 +2,13 @@
 import type { Pod } from "../../../api/types/core.v1.ts";
 import type { RuntimeVersion } from "../../runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
-import type { Refusal } from "./admission.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
+
+/** Why the node does not take a pod. */
+export interface Refusal {
+  readonly reason: string;
+  readonly message: string;
+}
 
 const appArmorAnnotation = "container.apparmor.security.beta.kubernetes.io/";
 

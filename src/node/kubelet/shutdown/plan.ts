@@ -1,7 +1,7 @@
 /** In which order pods end before the machine goes down, and how long they get (KEP-2000, KEP-2712). Pure. */
 import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Refusal } from "../pod/admission.ts";
 import { specOf } from "../pod/pod-spec.ts";
+import type { Refusal } from "../pod/supported-fields.ts";
 
 /** The time for the pods from this priority up to the next one of the list. */
 export interface ShutdownPeriod {

@@ -1,8 +1,9 @@
 /** From a file in the folder of manifests to a static pod, and from that to its mirror pod. Pure. */
-import { createHash } from "node:crypto";
 import {
+  canonicalJson,
   decodeBody,
   fenceAfterMs,
+  fnv1a32,
   hasResourceClaims,
   invalid,
   kinds,
@@ -26,10 +27,7 @@ export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
   if (!name) throw new Error("metadata.name is missing");
   const given = { name: `${name}-${nodeName}`, namespace, labels, annotations };
   // Without defaults, which may change with an upgrade.
-  const uid = createHash("sha256")
-    .update(JSON.stringify([given, object.spec]))
-    .digest("hex")
-    .slice(0, 32);
+  const uid = hashOf(canonicalJson([given, object.spec]));
   const own = { [sourceAnnotation]: "file", "kubernetes.io/config.hash": uid };
   const pod: Pod = {
     apiVersion: "v1",
@@ -45,6 +43,16 @@ export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
   if (need) throw new Error(`a static pod runs without the API, so it cannot have ${need}`);
   return pod;
 }
+
+/** 32 hexadecimal digits. Only administrators write manifests, so the hash need not resist an attack. */
+const hashOf = (text: string): string =>
+  [..."0123"]
+    .map((seed) =>
+      fnv1a32(seed + text)
+        .toString(16)
+        .padStart(8, "0"),
+    )
+    .join("");
 
 const localVolumes = ["emptyDir", "hostPath", "downwardAPI", "projected", "image", "nfs"] as const;
 
