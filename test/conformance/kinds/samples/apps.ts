@@ -226,7 +226,7 @@ export const appsSamples: readonly KindSample[] = [
       [
         "a bad service name",
         ({ spec }) => (spec.serviceName = "Web"),
-        [expect.stringMatching(/^spec.serviceName: Invalid value: "Web": a DNS-1035 label must consist of/)],
+        [expect.stringMatching(/^spec.serviceName: Invalid value: "Web": a lowercase RFC 1123 label must consist of/)],
       ],
     ],
     frozen: [

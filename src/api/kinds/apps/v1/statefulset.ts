@@ -3,7 +3,7 @@ import { validateAtMostAll, validateCountOrPercent, validateCounts, validateOneO
 import { invalidEach } from "../../../meta/checks.ts";
 import { semanticallyEqual } from "../../../meta/equality.ts";
 import { isZeroCount } from "../../../meta/intstr.ts";
-import { checkDns1035Label, checkDns1123Label } from "../../../meta/names.ts";
+import { checkDns1123Label } from "../../../meta/names.ts";
 import { forbiddenField, invalidValue, required } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
@@ -48,7 +48,7 @@ export const statefulSets = defineResource<StatefulSet>({
   prepareForCreate: initialStatus({ replicas: 0, availableReplicas: 0 }),
   validate,
   validateCreate: ({ spec }) =>
-    spec?.serviceName ? invalidEach("spec.serviceName", spec.serviceName, checkDns1035Label(spec.serviceName)) : [],
+    spec?.serviceName ? invalidEach("spec.serviceName", spec.serviceName, checkDns1123Label(spec.serviceName)) : [],
   validateUpdate,
   validateStatusUpdate: ({ status = { replicas: 0 } }, old) => [
     ...validateReplicaCounts(status, {

@@ -1,7 +1,7 @@
 /** Services. The API server allocates cluster IPs and node ports. */
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
 import { formatSelector, selectorFromLabels } from "../../../meta/labels.ts";
-import { checkDns1035Label } from "../../../meta/names.ts";
+import { checkDns1123Label } from "../../../meta/names.ts";
 import { defineResource, proxySubresource, statusSubresource } from "../../resource-definition.ts";
 import type { Service, ServicePort } from "../../../types/core.v1.ts";
 import { defaultService } from "./service/defaults.ts";
@@ -19,7 +19,7 @@ export const services = defineResource<Service>({
   allowsCreateOnUpdate: true,
   roles: { read: "view", write: "edit" },
   subresources: [proxySubresource("ServiceProxyOptions"), statusSubresource("Service")],
-  validateName: checkDns1035Label,
+  validateName: checkDns1123Label,
   defaults: defaultService,
   prepareForCreate: prepareServiceForCreate,
   prepareForUpdate: prepareServiceForUpdate,

@@ -2,7 +2,7 @@ import { isIp } from "../../../../lib/base/index.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
 import { invalidEach, validateDns1123Subdomain, validateIp } from "../../../meta/checks.ts";
 import {
-  checkDns1035Label,
+  checkDns1123Label,
   checkDns1123Subdomain,
   checkPortName,
   checkPortNumber,
@@ -142,7 +142,7 @@ function validateServiceBackend(service: IngressServiceBackend, path: string): F
   const errors =
     name === ""
       ? [required(`${path}.service.name`)]
-      : invalidEach(`${path}.service.name`, name, checkDns1035Label(name));
+      : invalidEach(`${path}.service.name`, name, checkDns1123Label(name));
   const portName = port?.name ?? "";
   const number = port?.number ?? 0;
   if (portName !== "" && number !== 0) {

@@ -59,12 +59,11 @@ describe("errors at creation", () => {
   test.each<Case>([
     ["no ports", (spec) => (spec.ports = []), ["spec.ports: Required value"]],
     ["headless without ports is fine", (spec) => Object.assign(spec, { ports: [], clusterIP: "None" }), []],
+    ["a name may begin with a digit (KEP-5311)", (_, service) => (service.metadata.name = "1web"), []],
     [
-      "a name of digits",
-      (_, service) => (service.metadata.name = "1web"),
-      [
-        "metadata.name: Invalid value: \"1web\": a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')",
-      ],
+      "a name with a dot",
+      (_, service) => (service.metadata.name = "a.b"),
+      ['metadata.name: Invalid value: "a.b": must not contain dots'],
     ],
     [
       "port zero",
