@@ -1,7 +1,8 @@
 /** Keeps the EndpointSlices of Services that have a selector. */
-import { isNamespaceTerminating, isReason } from "../../../api/index.ts";
+import { isNamespaceTerminating, isReason, keyOf } from "../../../api/index.ts";
 import type { Node, Service } from "../../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
+import { equalJson } from "../../../lib/base/index.ts";
 import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { errorText } from "../shared/failures.ts";
@@ -9,7 +10,8 @@ import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsListed } from "../shared/throttle.ts";
 import { createPodSelections } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
-import { managedBy, managedByLabel, planSlices, serviceNameLabel, zoneLabel } from "./plan.ts";
+import { managedBy, managedByLabel, planSlices, serviceNameLabel } from "./plan.ts";
+import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
 
 const resources = resourceReferences;
@@ -51,10 +53,29 @@ export const endpointSliceController = defineController({
       for (const key of affected.flatMap(selections.keysFor)) enqueue(key);
     });
 
+    /** What the last Event about topology hints has said, by the key of the Service. */
+    const hintsMessages = new Map<string, string>();
+    const sizeChanges = watchChanges(nodes, (change, enqueue) => {
+      if (hintsMessages.size === 0) return;
+      const sizeOf = (node: Node) => [...(zoneSizesOf([node]) ?? [["", 0]])];
+      if (change.type === "updated" && equalJson(sizeOf(change.old), sizeOf(change.object))) return;
+      for (const key of hintsMessages.keys()) enqueue(key);
+    });
+
+    function reportHints(service: Service, problem: string | undefined): void {
+      const [key, message] = [keyOf(service), problem ?? "Topology Aware Hints has been enabled"];
+      if (!wantsTopologyHints(service)) return void hintsMessages.delete(key);
+      if (hintsMessages.get(key) === message) return;
+      hintsMessages.set(key, message);
+      if (problem === undefined)
+        recorder.event(service, { type: "Normal", reason: "TopologyAwareHintsEnabled", message });
+      else recorder.event(service, { type: "Warning", reason: "TopologyAwareHintsDisabled", message });
+    }
+
     return {
-      watches: [watch(pods, selections.keysFor), watch(slices, keysForSlice), zoneChanges],
+      watches: [watch(pods, selections.keysFor), watch(slices, keysForSlice), zoneChanges, sizeChanges],
       // The slices of a deleted Service are deleted through their owner reference.
-      memories: [written, throttle],
+      memories: [written, throttle, { forget: (key) => void hintsMessages.delete(key) }],
       async reconcile(service, key) {
         if (!hasManagedEndpoints(service) || service.metadata.deletionTimestamp) return undefined;
         const waitMs = throttle.waitMs(key);
@@ -66,7 +87,9 @@ export const endpointSliceController = defineController({
           pods: selected,
           slices: slices.byIndex(byService, key),
           nodeLabels: (name) => nodes.get(name)?.metadata.labels,
+          zoneSizes: wantsTopologyHints(service) ? zoneSizesOf(nodes.list()) : undefined,
         });
+        reportHints(service, plan.hintsProblem);
         try {
           await writeSlices(client, plan, (version) => written.wrote(key, version));
         } catch (error) {

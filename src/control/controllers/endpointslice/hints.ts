@@ -1,13 +1,16 @@
 /** For which clients an endpoint is meant, by `spec.trafficDistribution` of the Service. Service proxies follow it. Pure. */
 import type { Service } from "../../../api/types/core.v1.ts";
 import type { Endpoint } from "../../../api/types/discovery.v1.ts";
+import { wantsTopologyHints } from "./topology-hints.ts";
 
 export function hintsFor(
-  { spec }: Service,
+  service: Service,
   { nodeName, zone }: { readonly nodeName: string | undefined; readonly zone: string | undefined },
 ): Pick<Endpoint, "hints"> {
+  // The annotation takes precedence over the field.
+  if (wantsTopologyHints(service)) return {};
   const forZones = zone ? { forZones: [{ name: zone }] } : {};
-  switch (spec?.trafficDistribution) {
+  switch (service.spec?.trafficDistribution) {
     case "PreferClose":
     case "PreferSameZone":
       return zone ? { hints: forZones } : {};

@@ -6,12 +6,12 @@ import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, ipv4Of, isHeadless, mayBeEndpoint, portsOf } from "../shared/service-endpoints.ts";
 import { hintsFor } from "./hints.ts";
 import { distribute, type Group, groupKey, type SlicePlan } from "./slices.ts";
+import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
 
 export type { SlicePlan } from "./slices.ts";
 export const serviceNameLabel = "kubernetes.io/service-name";
 export const managedByLabel = "endpointslice.kubernetes.io/managed-by";
 export const managedBy = "endpointslice-controller.k8s.io";
-export const zoneLabel = "topology.kubernetes.io/zone";
 
 export interface SliceFacts {
   readonly service: Service;
@@ -20,16 +20,22 @@ export interface SliceFacts {
   /** All slices of the Service that this controller manages. */
   readonly slices: readonly EndpointSlice[];
   readonly nodeLabels: (nodeName: string) => Readonly<Record<string, string>> | undefined;
+  /** Needed for Services that want topology hints. */
+  readonly zoneSizes?: ZoneSizes;
 }
 
-export function planSlices(facts: SliceFacts): SlicePlan {
-  const { service, slices } = facts;
-  return distribute(groupsOf(facts), slices, {
+/** `hintsProblem`: why the Service does not get the topology hints that it wants. */
+export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProblem: string | undefined } {
+  const { service, slices, zoneSizes } = facts;
+  const groups = groupsOf(facts);
+  const hintsProblem = wantsTopologyHints(service) ? addTopologyHints(groups.values(), zoneSizes) : undefined;
+  const plan = distribute(groups, slices, {
     name: service.metadata.name!,
     namespace: service.metadata.namespace!,
     labels: labelsFor(service),
     ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
   });
+  return { ...plan, hintsProblem };
 }
 
 function groupsOf({ service, pods, nodeLabels }: SliceFacts): Map<string, Group> {

@@ -1,0 +1,103 @@
+/**
+ * Hints for Services with `service.kubernetes.io/topology-mode: Auto` (KEP-2433). Each zone gets a share of the endpoints that fits
+ * its share of the processors, its own endpoints first. Pure.
+ */
+import { quantityMilliValue, tryParseQuantity } from "../../../api/index.ts";
+import type { Node, Service } from "../../../api/types/core.v1.ts";
+import type { Endpoint } from "../../../api/types/discovery.v1.ts";
+import type { Group } from "./slices.ts";
+
+export const zoneLabel = "topology.kubernetes.io/zone";
+/** An endpoint may get this many times its even share of the requests. */
+const overloadMax = 1.2;
+
+/** Processors by zone, in thousandths. Undefined: a node has no zone or no processors. */
+export type ZoneSizes = ReadonlyMap<string, number> | undefined;
+
+export function wantsTopologyHints({ metadata: { annotations = {} } }: Service): boolean {
+  const mode =
+    annotations["service.kubernetes.io/topology-aware-hints"] ?? annotations["service.kubernetes.io/topology-mode"];
+  return mode === "Auto" || mode === "auto";
+}
+
+/** Upstream leaves out all nodes of the control plane. Those of kubun run pods unless they have a taint. */
+export function zoneSizesOf(nodes: Iterable<Node>): ZoneSizes {
+  const sizes = new Map<string, number>();
+  for (const { metadata, spec, status } of nodes) {
+    const isReady = status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
+    if (!isReady || spec?.taints?.some(({ key }) => key === "node-role.kubernetes.io/control-plane")) continue;
+    const zone = metadata.labels?.[zoneLabel];
+    const cpu = tryParseQuantity(status?.allocatable?.["cpu"] ?? "");
+    const size = cpu === undefined ? 0 : Number(quantityMilliValue(cpu));
+    if (!zone || size === 0) return undefined;
+    sizes.set(zone, (sizes.get(zone) ?? 0) + size);
+  }
+  return sizes;
+}
+
+/** Gives the ready endpoints of `groups` their hints. Returns why an address family gets none, in upstream's words. */
+export function addTopologyHints(groups: Iterable<Group>, sizes: ZoneSizes): string | undefined {
+  let problem: string | undefined;
+  for (const [addressType, family] of Map.groupBy(groups, (group) => group.addressType)) {
+    const ready = family.flatMap(({ endpoints }) =>
+      [...endpoints].flatMap(([id, endpoint]) => (endpoint.conditions?.ready ? [{ endpoints, id, endpoint }] : [])),
+    );
+    const zones = assignZones(
+      ready.map(({ endpoint }) => endpoint),
+      sizes,
+    );
+    if (typeof zones === "string") problem ??= `${zones}, addressType: ${addressType}`;
+    else {
+      for (const [index, { endpoints, id, endpoint }] of ready.entries()) {
+        endpoints.set(id, { ...endpoint, hints: { forZones: [{ name: zones[index]! }] } });
+      }
+    }
+  }
+  return problem;
+}
+
+interface Share {
+  readonly zone: string;
+  /** Numbers of endpoints. */
+  readonly desired: number;
+  readonly min: number;
+  /** Indexes of its endpoints. */
+  readonly members: number[];
+}
+
+/** The zone for each endpoint, or why there is none. */
+function assignZones(endpoints: readonly Endpoint[], sizes: ZoneSizes): readonly string[] | string {
+  if (sizes === undefined)
+    return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
+  if (sizes.size < 2) return "Nodes only ready in one zone";
+  const counts = `(${endpoints.length} endpoints, ${sizes.size} zones)`;
+  if (endpoints.length < sizes.size) return `Insufficient number of endpoints ${counts}`;
+  if (endpoints.some(({ zone }) => !zone)) return "One or more endpoints do not have a zone specified";
+  const total = sizes.values().reduce((sum, size) => sum + size);
+  const names = new Set([...sizes.keys(), ...endpoints.map(({ zone }) => zone!)].sort());
+  const shares = [...names].map((zone): Share => {
+    const desired = (endpoints.length * (sizes.get(zone) ?? 0)) / total;
+    const members = endpoints.flatMap((each, index) => (each.zone === zone ? [index] : []));
+    return { zone, desired, min: Math.ceil(desired / overloadMax), members };
+  });
+  if (shares.reduce((sum, { min }) => sum + min, 0) > endpoints.length) {
+    return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${counts}`;
+  }
+  balance(shares);
+  const zones: string[] = [];
+  for (const { zone, members } of shares) for (const index of members) zones[index] = zone;
+  return zones;
+}
+
+/** Moves endpoints until each zone has its minimum, and no zone has a whole one too many while another lacks one. */
+function balance(shares: readonly Share[]): void {
+  const surplus = ({ members, desired }: Share): number => members.length - desired;
+  for (;;) {
+    const sorted = shares.toSorted((a, b) => surplus(a) - surplus(b));
+    const giver = sorted.findLast(({ members, min }) => members.length > min);
+    const needy = sorted.find(({ members, min }) => members.length < min);
+    const taker = needy ?? sorted[0]!;
+    if (giver === undefined || (needy === undefined && (surplus(giver) < 1 || surplus(taker) > -1))) return;
+    taker.members.push(giver.members.pop()!);
+  }
+}
