@@ -3,7 +3,7 @@ import { createInformerSet, GatewayInformers, resourceReferences } from "../../a
 import { serviceTraffic } from "../../api/index.ts";
 import { sleep, type World } from "../../lib/base/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
-import { ClientLimits, ClientPool, type HttpServer, listenHttp, loadTlsContext } from "../../lib/http/index.ts";
+import { ClientPool, createClientLimits, type HttpServer, listenHttp, loadTlsContext } from "../../lib/http/index.ts";
 import { LogFile, standardOutput } from "../../lib/log-file/edge/index.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "../../lib/pki/index.ts";
 import {
@@ -65,7 +65,7 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
       return loadTlsContext({ cert: certificate, key });
     },
   });
-  const [upstream, limits, accessLog] = [new ClientPool(), new ClientLimits(), openAccessLog(world, config)];
+  const [upstream, limits, accessLog] = [new ClientPool(), createClientLimits(), openAccessLog(world, config)];
   const tls = { ...(await ownCertificate(world.clock.now())), findChallenge };
   const open = (localPort: number, { port, isSecure }: GatewayPort): HttpServer =>
     listenHttp({

@@ -11,7 +11,7 @@ export interface LimitedConnection {
 }
 
 export interface ClientLimitsOptions {
-  readonly connectionsMax?: number;
+  readonly connectionsMax: number;
   readonly unsentBytesMax?: number;
 }
 
@@ -32,7 +32,7 @@ export class ClientLimits {
   #unsentBytes = 0;
   #terminated = 0;
 
-  constructor({ connectionsMax = 20_000, unsentBytesMax = 256 * 1024 * 1024 }: ClientLimitsOptions = {}) {
+  constructor({ connectionsMax, unsentBytesMax = 256 * 1024 * 1024 }: ClientLimitsOptions) {
     this.#connectionsMax = connectionsMax;
     this.#unsentBytesMax = unsentBytesMax;
   }

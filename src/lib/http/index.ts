@@ -1,6 +1,7 @@
-export { ClientLimits } from "./client-limits.ts";
+export type { ClientLimits } from "./client-limits.ts";
 export { ClientPool, type Server } from "./edge/client-pool.ts";
 export {
+  createClientLimits,
   type HttpClient,
   type HttpServer,
   type HttpServerOptions,
@@ -9,7 +10,8 @@ export {
   loadTlsContext,
   type TlsContext,
 } from "./edge/listen.ts";
-export { Http2Connection, type Http2Limits } from "./http2/connection.ts";
+export { Http2Connection } from "./http2/connection.ts";
+export type { Http2Limits } from "./http2/limits.ts";
 export { uint32At } from "./http2/frames.ts";
 export { errorCodes, Http2Error } from "./http2/http2-error.ts";
 export type * from "./message.ts";

@@ -19,11 +19,13 @@ import { type FailureStatus, tooLarge } from "./own-answers.ts";
 /** Sends a request to a server. Implemented by connections that are kept; see `lib/http`. */
 export interface Upstream {
   request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter;
+  /** Fails the running requests of a server that does not react to a new connection. Never rejects. */
+  closeIfUnreachable(server: Server): Promise<void>;
 }
 
 export interface ExchangeOptions {
   readonly world: Pick<World, "clock">;
-  readonly upstream: Upstream;
+  readonly upstream: Pick<Upstream, "request">;
   /** The endpoints speak HTTP/2 without TLS. */
   readonly isHttp2: boolean;
   /** The next endpoint to try. Undefined: there is none. */

@@ -15,7 +15,7 @@ import {
   TooMuchWorkError,
 } from "../../api/routing/index.ts";
 import { keyOf as objectKeyOf } from "../../api/index.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "../../lib/base/index.ts";
 import type { BodyEvents, BodyWriter, Header, OnRequest, RequestHead, ServerStream } from "../../lib/http/index.ts";
 import { type Backend, endpointsOfPort, portOf, serviceOf } from "../proxy/index.ts";
 import { answerChallenge } from "./acme-answers.ts";
@@ -76,6 +76,13 @@ interface Endpoints {
   readonly isHttp2: boolean;
 }
 
+interface Load {
+  readonly endpoint: Backend;
+  /** Of the first exchange. */
+  readonly backend: RouteBackend;
+  count: number;
+}
+
 /** Values of `appProtocol` (KEP-3726), and the name that many charts use. */
 const http2Protocols: ReadonlySet<string> = new Set(["kubernetes.io/h2c", "grpc"]);
 const serviceIndex = "service";
@@ -83,8 +90,10 @@ const serviceIndex = "service";
 const responseMsMax = 300_000;
 /** An endpoint that has refused a connection gets requests only if there is no other. */
 const suspectMs = 10_000;
-/** Plans that take longer get only `planShare` of the time. */
-const slowPlanMs = 20;
+/** Changes of endpoints are collected for so long. */
+const removedCheckMs = 500;
+/** With so many routes, plans get only `planShare` of the time. */
+const manyRoutes = 200;
 const planShare = 0.25;
 const planPauseMsMax = 500;
 
@@ -99,12 +108,13 @@ export class IngressProxy {
   /** By Service and port. Emptied when a Service or a slice changes. */
   readonly #endpoints = new Map<string, Endpoints>();
   /** Running exchanges, by endpoint. */
-  readonly #load = new Map<string, number>();
+  readonly #load = new Map<string, Load>();
   /** Until when they are avoided, by endpoint. */
   readonly #suspects = new Map<string, number>();
   #unsubscribe: readonly (() => void)[] = [];
   #isPlanned = false;
   #nextPlanAtMs = 0;
+  #cancelCheck: Cancel | undefined;
 
   constructor(options: IngressOptions) {
     this.#options = options;
@@ -132,6 +142,7 @@ export class IngressProxy {
       services.subscribe(({ object }) => onChange([objectKeyOf(object)])),
       endpointSlices.subscribe(({ object }) => onChange(serviceOf(object))),
       ...(measured ? [measured.traffic.subscribe(({ object }) => this.#held.check(objectKeyOf(object)))] : []),
+      endpointSlices.subscribe(() => this.#checkRemovedSoon()),
     ];
     this.#plan();
   }
@@ -139,6 +150,7 @@ export class IngressProxy {
   stop(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#unsubscribe = [];
+    this.#cancelCheck?.();
   }
 
   /** Many changes arrive in one turn of the event loop. While they keep coming, plans take a part of the time only. */
@@ -169,7 +181,9 @@ export class IngressProxy {
     onCertificates(new Map(all.map(({ port, certificates }) => [port, certificates])));
     onPorts(new Map([...ofGateways].filter(([port]) => !ports.includes(port))));
     const tookMs = world.clock.monotonicMs() - startMs;
-    this.#nextPlanAtMs = tookMs < slowPlanMs ? 0 : startMs + Math.min(tookMs / planShare, planPauseMsMax);
+    this.#nextPlanAtMs = all.every(({ routes }) => routes.length < manyRoutes)
+      ? 0
+      : startMs + Math.min(tookMs / planShare, planPauseMsMax);
   }
 
   onRequest(client: Client): OnRequest {
@@ -252,9 +266,9 @@ export class IngressProxy {
       fail: (status, message) => void answer(stream, failure(received, status, message)),
       onStart: (endpoint) => {
         stream.endpoint = endpoint;
-        this.#count(endpoint, 1);
+        this.#count(backend, endpoint, 1);
       },
-      onOver: (endpoint) => this.#count(endpoint, -1),
+      onOver: (endpoint) => this.#count(backend, endpoint, -1),
       onLost: (endpoint) => void this.#suspects.set(keyOf(endpoint), world.clock.monotonicMs() + suspectMs),
     });
     const copies = this.#mirror(filters?.mirrors, client, common);
@@ -284,7 +298,7 @@ export class IngressProxy {
     const draw = (): number => (hasAffinity ? fractionOf(client.address) : world.random.float());
     const candidates = measured?.ofOneVersion(service, usable, draw) ?? usable;
     if (hasAffinity) return chooseForClient(candidates, client.address);
-    const load = (each: Backend): number => this.#load.get(keyOf(each)) ?? 0;
+    const load = (each: Backend): number => this.#load.get(keyOf(each))?.count ?? 0;
     return chooseEndpoint(candidates, { load, random: () => world.random.float() });
   }
 
@@ -305,10 +319,23 @@ export class IngressProxy {
     return endpoints;
   }
 
-  #count(endpoint: Backend, change: 1 | -1): void {
+  /** An endpoint that is removed may finish its exchanges. But when its node has died, they are repeated or fail at once. */
+  #checkRemovedSoon(): void {
+    const { world, upstream } = this.#options;
+    this.#cancelCheck ??= world.clock.after(removedCheckMs, () => {
+      this.#cancelCheck = undefined;
+      for (const [key, { endpoint, backend }] of this.#load) {
+        const { all, isHttp2 } = this.#endpointsOf(backend);
+        if (!all.some((each) => keyOf(each) === key)) void upstream.closeIfUnreachable({ ...endpoint, isHttp2 });
+      }
+    });
+  }
+
+  #count(backend: RouteBackend, endpoint: Backend, change: 1 | -1): void {
     const key = keyOf(endpoint);
-    const count = (this.#load.get(key) ?? 0) + change;
-    if (count > 0) this.#load.set(key, count);
+    const load = this.#load.get(key) ?? { backend, endpoint, count: 0 };
+    load.count += change;
+    if (load.count > 0) this.#load.set(key, load);
     else this.#load.delete(key);
     // The suspicion is over. Without this, addresses of old pods would stay.
     if (change === 1 && (this.#suspects.get(key) ?? 0) < this.#options.world.clock.monotonicMs())

@@ -8,7 +8,7 @@ const copyMsMax = 60_000;
 
 export interface CopyOptions {
   readonly world: Pick<World, "clock">;
-  readonly upstream: Upstream;
+  readonly upstream: Pick<Upstream, "request">;
   readonly server: Server;
 }
 

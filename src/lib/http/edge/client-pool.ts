@@ -1,5 +1,6 @@
 /** Connections to servers, which are kept for further requests. */
 import type { Socket } from "bun";
+import { connect } from "node:net";
 import { Http1ClientConnection } from "../http1/client-connection.ts";
 import { Http2ClientConnection } from "../http2/client-connection.ts";
 import type { BodyWriter, ClientConnection, RequestHead, ResponseEvents } from "../message.ts";
@@ -44,8 +45,11 @@ export class ClientPool {
   /** Connections that can take a request. The newest is last and is used first, so that surplus ones end. */
   readonly #free = new Map<string, Link[]>();
 
+  /** All connections, also those with a request. */
+  readonly #open = new Map<string, Set<Link>>();
+
   request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter {
-    const key = `${server.address}:${server.port}${server.isHttp2 ? "/2" : ""}`;
+    const key = keyOf(server);
     const kept = this.#take(key);
     const link = kept ?? this.#connect(server, key);
     const isReused = kept !== undefined;
@@ -73,6 +77,16 @@ export class ClientPool {
     });
   }
 
+  /**
+   * Ends all connections to the server if its machine is gone. They would otherwise wait for minutes, because a machine that has
+   * died closes nothing. A server that accepts or refuses a new connection can still finish its requests.
+   */
+  async closeIfUnreachable(server: Server): Promise<void> {
+    const before = [...(this.#open.get(keyOf(server)) ?? [])];
+    if (before.length === 0 || (await isReachable(server))) return;
+    for (const link of before) link.socket?.terminate();
+  }
+
   close(): void {
     for (const links of this.#free.values()) for (const link of links) link.socket?.end();
     this.#free.clear();
@@ -98,6 +112,8 @@ export class ClientPool {
   }
 
   #remove(link: Link): void {
+    const open = this.#open.get(link.key);
+    if (open?.delete(link) && open.size === 0) this.#open.delete(link.key);
     const links = this.#free.get(link.key);
     const at = links?.indexOf(link) ?? -1;
     if (at >= 0) links!.splice(at, 1);
@@ -110,6 +126,7 @@ export class ClientPool {
       ? new Http2ClientConnection({ onChange, scheme: "http" })
       : new Http1ClientConnection({ onChange });
     const link: Link = { key, connection, pump: new SocketPump(connection), socket: undefined, isOpen: false };
+    this.#open.set(key, (this.#open.get(key) ?? new Set()).add(link));
     const close = (reason: Error): void => {
       clearTimeout(timer);
       this.#remove(link);
@@ -139,4 +156,16 @@ export class ClientPool {
     Bun.connect<Link>({ hostname: address, port, socket: handler }).catch((error: Error) => close(error));
     return link;
   }
+}
+
+const keyOf = ({ address, port, isHttp2 }: Server): string => `${address}:${port}${isHttp2 ? "/2" : ""}`;
+
+function isReachable({ address, port }: Server): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const socket = connect({ host: address, port, timeout: connectMs }, () => resolve(true));
+  socket.on("timeout", () => resolve(false));
+  socket.on("error", ({ code = "" }: NodeJS.ErrnoException) =>
+    resolve(!["EHOSTUNREACH", "ENETUNREACH"].includes(code)),
+  );
+  return promise.finally(() => socket.destroy());
 }

@@ -2,6 +2,7 @@
 import type { Socket, TCPSocketListener } from "bun";
 import { createSecureContext } from "node:tls";
 import { tlsCiphers } from "../../base/index.ts";
+import { openFilesMax } from "../../base/edge.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import { Http1ServerConnection } from "../http1/server-connection.ts";
 import { Http2ServerConnection } from "../http2/server-connection.ts";
@@ -124,8 +125,12 @@ class Link implements LimitedConnection {
   }
 }
 
+/** A proxy needs a second file for each request, and a process that has run out of files accepts no client at all. */
+export const createClientLimits = (): ClientLimits =>
+  new ClientLimits({ connectionsMax: Math.min(20_000, Math.floor(openFilesMax() * 0.45)) });
+
 export function listenHttp(options: HttpServerOptions): HttpServer {
-  const { hostname, port, tls, onRequest, patience = patienceDefault, limits = new ClientLimits() } = options;
+  const { hostname, port, tls, onRequest, patience = patienceDefault, limits = createClientLimits() } = options;
   const links = new Set<Link>();
   let onEmpty = (): void => undefined;
 

@@ -6,7 +6,7 @@ import { flags, frameTypes, FrameWriter, preface, uint32At } from "./frames.ts";
 import { HpackDecoder, HpackEncoder } from "./hpack.ts";
 import type { Header } from "./hpack.ts";
 import { Http2Connection } from "./connection.ts";
-import type { Http2Limits } from "./connection.ts";
+import type { Http2Limits } from "./limits.ts";
 
 const typeNames = new Map<number, string>(Object.entries(frameTypes).map(([name, type]) => [type, name]));
 const request: readonly Header[] = [

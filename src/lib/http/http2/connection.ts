@@ -27,6 +27,7 @@ import {
 import { HeaderBlockReader, HeaderBlockWriter, type ReceivedHeaders } from "./header-blocks.ts";
 import { type Header, HpackError, tableBytesDefault } from "./hpack.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
+import { type Http2Limits, http2LimitsDefault } from "./limits.ts";
 import { SendQueue } from "./send-queue.ts";
 
 export interface Http2Events {
@@ -44,27 +45,6 @@ export interface Http2Events {
   /** The last event. All open streams are closed, without an event for each. */
   onError(error: Http2Error): void;
 }
-
-export interface Http2Limits {
-  readonly streamsMax: number;
-  readonly streamWindowBytes: number;
-  readonly connectionWindowBytes: number;
-  readonly headerBlockBytesMax: number;
-  readonly headerListBytesMax: number;
-  /** While `output` holds this much, data stays in the streams. */
-  readonly outputBytesHigh: number;
-  readonly outputBytesMax: number;
-}
-
-export const http2LimitsDefault: Http2Limits = {
-  streamsMax: 4_096,
-  streamWindowBytes: 1024 * 1024,
-  connectionWindowBytes: 16 * 1024 * 1024,
-  headerBlockBytesMax: 32 * 1024,
-  headerListBytesMax: 32 * 1024,
-  outputBytesHigh: 256 * 1024,
-  outputBytesMax: 16 * 1024 * 1024,
-};
 
 interface Stream {
   readonly id: number;
@@ -99,6 +79,7 @@ export class Http2Connection {
   #sendWindow = windowDefault;
   #receiveWindow: number;
   #credit = 0;
+  #questions = 0;
   #peerWindow = windowDefault;
   #peerFrameSize = frameSizeDefault;
   #peerStreamsMax = Number.POSITIVE_INFINITY;
@@ -253,6 +234,7 @@ export class Http2Connection {
 
   receive(chunk: Uint8Array): void {
     if (this.#error !== undefined) return;
+    this.#questions = 0;
     try {
       this.#frames.read(chunk);
       if (this.#out.length > this.#limits.outputBytesMax) {
@@ -271,6 +253,9 @@ export class Http2Connection {
     }
     if (this.#headerReader.isIncomplete && type !== frameTypes.continuation) {
       throw new Http2Error(errorCodes.protocolError, "a header block is interrupted");
+    }
+    if ((type === frameTypes.ping || type === frameTypes.settings) && ++this.#questions > this.#limits.questionsMax) {
+      throw new Http2Error(errorCodes.enhanceYourCalm, "a flood of PING or SETTINGS");
     }
     switch (type) {
       case frameTypes.data:

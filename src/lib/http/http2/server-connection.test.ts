@@ -89,3 +89,15 @@ test("nor have those of a response", () => {
   expect(receive([[smuggled, "1"]], [["b", "2"]])).toEqual(["aborted"]);
   expect(receive([], [["b", smuggled]])).toEqual(["response", "aborted"]);
 });
+
+test("a flood of pings ends the connection, and many pings over time do not", () => {
+  const server = new Http2ServerConnection({ onChange: nothing, onRequest: () => expect.unreachable() });
+  const client = new Http2Connection("client", ignored);
+  const ping = (times: number): boolean => {
+    for (let count = 0; count < times; count++) client.ping();
+    server.receive(client.output);
+    client.sent(client.output.length);
+    return server.isOver;
+  };
+  expect([ping(90), ping(90), ping(101)]).toEqual([false, false, true]);
+});

@@ -1,7 +1,8 @@
 /** The server's end of an HTTP/2 connection: each stream is one exchange. */
 import { type BodyEvents, type Header, HttpError, type OnRequest, type ServerConnection } from "../message.ts";
-import { Http2Connection, type Http2Limits } from "./connection.ts";
+import { Http2Connection } from "./connection.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
+import type { Http2Limits } from "./limits.ts";
 import { areValidFields, headersOfResponse, lengthOf, requestOf } from "./message-head.ts";
 
 export interface Http2ServerOptions {
@@ -16,6 +17,7 @@ const limitsDefault: Partial<Http2Limits> = {
   streamWindowBytes: 256 * 1024,
   connectionWindowBytes: 1024 * 1024,
   outputBytesMax: 2 * 1024 * 1024,
+  questionsMax: 100,
 };
 /** A client that cancels more requests than it lets finish, and at least so many, only makes work. */
 const cancelledMax = 200;

@@ -1,0 +1,25 @@
+/** What the other end of an HTTP/2 connection can make this end use. */
+
+export interface Http2Limits {
+  readonly streamsMax: number;
+  readonly streamWindowBytes: number;
+  readonly connectionWindowBytes: number;
+  readonly headerBlockBytesMax: number;
+  readonly headerListBytesMax: number;
+  /** While `output` holds this much, data stays in the streams. */
+  readonly outputBytesHigh: number;
+  readonly outputBytesMax: number;
+  /** PING and SETTINGS in one call of `receive`. Each needs an answer, and a sound peer waits for it. */
+  readonly questionsMax: number;
+}
+
+export const http2LimitsDefault: Http2Limits = {
+  streamsMax: 4_096,
+  streamWindowBytes: 1024 * 1024,
+  connectionWindowBytes: 16 * 1024 * 1024,
+  headerBlockBytesMax: 32 * 1024,
+  headerListBytesMax: 32 * 1024,
+  outputBytesHigh: 256 * 1024,
+  outputBytesMax: 16 * 1024 * 1024,
+  questionsMax: Number.POSITIVE_INFINITY,
+};
