@@ -18,6 +18,7 @@ import { encodeQuery, recordTypes, responseCodeOf } from "../src/node/dns/wire.t
 import { MemoryInformer } from "../test/netns/memory-informer.ts";
 import { isRoot, TestNamespace } from "../test/netns/netns.ts";
 import { service } from "../test/netns/objects.ts";
+import { cpuSeconds } from "./support/agent.ts";
 import { isJson, numberFlag } from "./support/flags.ts";
 
 interface Figures {
@@ -26,6 +27,14 @@ interface Figures {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  /** Of the server, for each question. Other programs on the machine hardly change it. */
+  readonly cpuMicroseconds: number;
+}
+
+interface Server {
+  readonly server: string;
+  readonly address: string;
+  readonly process: Bun.Subprocess;
 }
 
 const ourAddress = "10.43.0.10";
@@ -54,17 +63,17 @@ async function main(): Promise<void> {
     stderr: "inherit",
   });
   await firstByte(ours.stdout);
-  for (const [question, name] of questions()) figures.push(await measure("kubun", ourAddress, question, name));
-  ours.kill();
-  await ours.exited;
+  const directory = mkdtempSync(join(tmpdir(), "kubun-bench-dns-"));
+  const servers: Server[] = [{ server: "kubun", address: ourAddress, process: ours }];
   if (Bun.which("dnsmasq") !== null) {
-    const directory = mkdtempSync(join(tmpdir(), "kubun-bench-dns-"));
-    const dnsmasq = await startDnsmasq(directory);
-    for (const [question, name] of questions()) figures.push(await measure("dnsmasq", dnsmasqAddress, question, name));
-    dnsmasq.kill();
-    await dnsmasq.exited;
-    rmSync(directory, { recursive: true, force: true });
+    servers.push({ server: "dnsmasq", address: dnsmasqAddress, process: await startDnsmasq(directory) });
   }
+  // In turns, so that a change of the machine's load concerns both.
+  for (const [question, name] of questions()) {
+    for (const server of servers) figures.push(await measure(server, question, name));
+  }
+  for (const server of servers) server.process.kill();
+  rmSync(directory, { recursive: true, force: true });
   report(figures);
   process.exit(0);
 }
@@ -145,7 +154,11 @@ async function isAnswered(address: string, message: Uint8Array): Promise<boolean
 }
 
 /** Sends questions over a few sockets for some seconds, with `outstanding` of them unanswered at any time. */
-async function measure(server: string, address: string, question: string, name: string): Promise<Figures> {
+async function measure(
+  { server, address, process: { pid } }: Server,
+  question: string,
+  name: string,
+): Promise<Figures> {
   const socketCount = 4;
   const perSocket = Math.ceil(options.outstanding / socketCount);
   const message = encodeQuery({ id: 0, name, type: recordTypes.A });
@@ -181,7 +194,8 @@ async function measure(server: string, address: string, question: string, name: 
     }
     void done.promise.finally(() => socket.close());
   }
-  setTimeout(() => (measuring = true), 500);
+  let cpuBefore = 0;
+  setTimeout(() => ([measuring, cpuBefore] = [true, cpuSeconds(pid)]), 500);
   setTimeout(
     () => {
       finished = true;
@@ -196,6 +210,7 @@ async function measure(server: string, address: string, question: string, name: 
     perSecond: times.length / options.seconds,
     p50Ms: quantile(times, 0.5),
     p99Ms: quantile(times, 0.99),
+    cpuMicroseconds: ((cpuSeconds(pid) - cpuBefore) * 1e6) / times.length,
   };
 }
 
@@ -234,11 +249,12 @@ async function firstByte(stream: ReadableStream<Uint8Array>): Promise<void> {
 function report(figures: readonly Figures[]): void {
   if (isJson) {
     const keys: Record<string, number> = { services: options.services, outstanding: options.outstanding };
-    for (const { server, question, perSecond, p50Ms, p99Ms } of figures) {
+    for (const { server, question, perSecond, p50Ms, p99Ms, cpuMicroseconds } of figures) {
       const prefix = `${server}${question[0]!.toUpperCase()}${question.slice(1)}`;
       keys[`${prefix}PerSecond`] = Math.round(perSecond);
       keys[`${prefix}P50Ms`] = Math.round(p50Ms * 1000) / 1000;
       keys[`${prefix}P99Ms`] = Math.round(p99Ms * 1000) / 1000;
+      keys[`${prefix}CpuMicroseconds`] = Math.round(cpuMicroseconds * 10) / 10;
     }
     process.stdout.write(`${JSON.stringify(keys)}\n`);
     return;
@@ -247,10 +263,12 @@ function report(figures: readonly Figures[]): void {
     cells.map((cell, index) => (index < 2 ? cell.padEnd(10) : cell.padStart(13))).join("");
   const lines = [
     `${options.services} Services, ${options.outstanding} questions under way`,
-    row(["server", "question", "per second", "p50 ms", "p99 ms"]),
+    row(["server", "question", "per second", "p50 ms", "p99 ms", "CPU µs"]),
   ];
-  for (const { server, question, perSecond, p50Ms, p99Ms } of figures) {
-    lines.push(row([server, question, perSecond.toFixed(0), p50Ms.toFixed(2), p99Ms.toFixed(2)]));
+  for (const { server, question, perSecond, p50Ms, p99Ms, cpuMicroseconds } of figures) {
+    lines.push(
+      row([server, question, perSecond.toFixed(0), p50Ms.toFixed(2), p99Ms.toFixed(2), cpuMicroseconds.toFixed(1)]),
+    );
   }
   process.stdout.write(`${lines.join("\n")}\n`);
 }

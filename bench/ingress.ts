@@ -8,16 +8,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Service } from "../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../src/api/types/discovery.v1.ts";
-import type { Ingress, IngressClass } from "../src/api/types/networking.v1.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { ClientPool, listenHttp } from "../src/lib/http/index.ts";
+import { listenHttp } from "../src/lib/http/index.ts";
 import { createAuthority, issueCertificate } from "../src/lib/pki/index.ts";
-import { IngressProxy } from "../src/node/ingress/index.ts";
-import { MemoryInformer } from "../test/netns/memory-informer.ts";
-import { service, slice } from "../test/netns/objects.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { startProxy } from "./support/ingress-proxy.ts";
 
 interface Figures {
   readonly proxy: string;
@@ -128,35 +122,7 @@ function serveBackend(): void {
 }
 
 async function serveProxy(folder: string): Promise<void> {
-  const services = new MemoryInformer<Service>();
-  const endpointSlices = new MemoryInformer<EndpointSlice>();
-  const ingresses = new MemoryInformer<Ingress>();
-  const className = "kubun";
-  const controller = "kubun.dev/ingress";
-  const classes = new MemoryInformer<IngressClass>().put({ metadata: { name: className }, spec: { controller } });
-  for (let index = 0; index < options.routes; index++) {
-    const name = `s${index}`;
-    services.put(service(name, "10.43.0.1", [{ port: 80 }]));
-    endpointSlices.put(slice(name, [address], [{ port: backendPort }]));
-    const backend = { service: { name, port: { number: 80 } } };
-    const http = { paths: [{ path: "/", pathType: "Prefix", backend }] };
-    const spec = { ingressClassName: className, rules: [{ host: `${name}.test`, http }] };
-    ingresses.put({ metadata: { namespace: "default", name }, spec });
-  }
-  const upstream = new ClientPool();
-  const world = createSystemWorld({ level: "error" });
-  const informers = { ingresses, classes, services, endpointSlices };
-  const proxy = new IngressProxy({
-    ...informers,
-    world,
-    nodeName: "n",
-    upstream,
-    onCertificates: () => undefined,
-    ports: [29_081, 29_082],
-    userOfPort: () => undefined,
-    onPorts: () => undefined,
-  });
-  await proxy.start();
+  const proxy = await startProxy({ routes: options.routes, backendPort, ports: [29_081, 29_082] });
   const pem = readFileSync(join(folder, "tls.pem"), "utf8");
   const tls = { key: pem, cert: pem, find: () => undefined };
   const listen = (port: number, secure: object) =>

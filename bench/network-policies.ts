@@ -5,9 +5,8 @@
  *
  *   bun bench/network-policies.ts [-o json] [--policies 1000] [--pods 10000] [--changes 200]
  */
-import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import { type Client, resourceReferences } from "../src/api/client/index.ts";
-import type { Pod } from "../src/api/types/core.v1.ts";
 import type { NetworkPolicy, NetworkPolicySpec } from "../src/api/types/networking.v1.ts";
 import { quantile } from "../src/lab/bench/figures.ts";
 import { createSystemWorld } from "../src/lib/base/edge.ts";
@@ -15,12 +14,12 @@ import { inNetworkNamespace, setNetworkNamespace } from "../src/lib/linux/edge/i
 import { createPodNetwork } from "../src/node/network/edge/index.ts";
 import { NftPolicyTable } from "../src/node/policy/edge/index.ts";
 import { PolicyPlanner } from "../src/node/policy/planner.ts";
-import { agentPath, Cluster, run } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { Cluster } from "../test/support/cluster.ts";
 import { testFolder } from "../test/support/test-folder.ts";
 import { TestNamespace, timeConnects, UdpSocket } from "../test/netns/netns.ts";
 import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
+import { buildImage, networkOf, startPod } from "./support/pods.ts";
 
 await enterOwnNetwork();
 const options = {
@@ -116,8 +115,7 @@ async function measureRules(): Promise<void> {
 async function measureAgent(): Promise<void> {
   await using cluster = new Cluster();
   await cluster.start();
-  const { code, stderr } = await run([agentPath, "image", "build-self", "--data-dir", cluster.dataDirectory]);
-  if (code !== 0) throw new Error(stderr);
+  await buildImage(cluster);
   const client = await clientOf(cluster);
   const [server, peer] = [await startPod(client, "server", "app-0"), await startPod(client, "client", "app-1")];
   await createPolicies(client);
@@ -154,32 +152,4 @@ async function createPolicies(client: Client): Promise<void> {
       spec: specOf(index),
     });
   }
-}
-
-async function startPod(client: Client, name: string, app: string): Promise<Pod> {
-  const { pods } = resourceReferences;
-  await client.create(pods, {
-    ...{ apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "default", labels: { app } } },
-    spec: {
-      terminationGracePeriodSeconds: 0,
-      containers: [{ name, image: "kubun.local/agent:latest", args: ["hello"], imagePullPolicy: "IfNotPresent" }],
-    },
-  });
-  return eventually(`pod ${name} runs`, async () => {
-    const pod = await client.get(pods, { name, namespace: "default" });
-    return pod.status?.phase === "Running" && pod;
-  });
-}
-
-/** The network namespace of a process of the pod. */
-function networkOf({ metadata: { uid } }: Pod): string {
-  const pid = readdirSync("/proc").find((entry) => {
-    if (!/^\d+$/.test(entry)) return false;
-    try {
-      return readFileSync(`/proc/${entry}/cgroup`, "utf8").includes(uid!);
-    } catch {
-      return false; // The process has ended.
-    }
-  });
-  return `/proc/${pid}/ns/net`;
 }

@@ -36,7 +36,7 @@ export function cpuSeconds(pid: number): number {
   return sum(ticks) / 100;
 }
 
-function processesOf(pid: number): readonly number[] {
+export function processesOf(pid: number): readonly number[] {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim();
   return [pid, ...children.split(" ").filter(Boolean).map(Number)];
 }

@@ -2,7 +2,7 @@
  * Machines on one Ethernet segment: network namespaces that are joined by a bridge. Everything disappears with this
  * process, because nothing has a name outside of it.
  */
-import { closeSync, openSync } from "node:fs";
+import { closeSync, openSync, writeFileSync } from "node:fs";
 import { ipv4Bytes } from "../../lib/base/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "../../lib/linux/edge/index.ts";
 import { nft, NftBatch, NftSocket, RouteSocket } from "../../lib/netlink/index.ts";
@@ -25,6 +25,7 @@ export interface SegmentMachine extends Machine {
 const bridge = "kubun-chaos";
 const table = "kubun-chaos";
 const network = "192.168.78";
+const farNetwork = "192.168.79";
 /** The address of the bridge, at which the machines reach this process. */
 export const gatewayAddress = `${network}.254`;
 /** The end of the machine's wire at the bridge. */
@@ -34,15 +35,21 @@ export class Segment implements Disposable {
   readonly machines: readonly SegmentMachine[];
   readonly #namespaces: number[] = [];
 
-  /** Needs root, and a network namespace that no other program uses. */
-  constructor(count: number) {
+  /**
+   * Needs root, and a network namespace that no other program uses. The machine with the number `behindRouter` has a network of its
+   * own, and this namespace is its router.
+   */
+  constructor(count: number, { behindRouter }: { readonly behindRouter?: number } = {}) {
     using route = new RouteSocket();
     route.setUp(route.link("lo")!.index);
     route.addDevice({ name: bridge, kind: "bridge" });
     const { index } = route.link(bridge)!;
     route.addAddress({ interfaceIndex: index, address: `${gatewayAddress}/24` });
     route.setUp(index);
-    this.machines = Array.from({ length: count }, (_, i) => this.#add(route, index, i + 1));
+    this.machines = Array.from({ length: count }, (_, i) =>
+      this.#add(route, i + 1 === behindRouter ? undefined : index, i + 1),
+    );
+    if (behindRouter !== undefined) writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
   }
 
   [Symbol.dispose](): void {
@@ -55,7 +62,8 @@ export class Segment implements Disposable {
     for (const fd of this.#namespaces) closeSync(fd);
   }
 
-  #add(route: RouteSocket, bridgeIndex: number, number: number): SegmentMachine {
+  /** `bridgeIndex` undefined: behind the router. */
+  #add(route: RouteSocket, bridgeIndex: number | undefined, number: number): SegmentMachine {
     const home = openSync("/proc/thread-self/ns/net", "r");
     const fd = inNetworkNamespace(home, () => {
       unshareNetworkNamespace();
@@ -63,11 +71,13 @@ export class Segment implements Disposable {
     });
     closeSync(home);
     this.#namespaces.push(fd);
-    const [device, address] = [deviceOf(number), `${network}.${number}`];
+    const prefix = bridgeIndex === undefined ? farNetwork : network;
+    const [device, address, gateway] = [deviceOf(number), `${prefix}.${number}`, `${prefix}.254`];
     const mac = (end: number): Uint8Array => Uint8Array.of(2, 0x78, 0, 0, end, number);
     route.addVeth({ name: device, mac: mac(0), mtu: 1500, peer: { name: "eth0", mac: mac(1), netnsFd: fd } });
     const { index } = route.link(device)!;
-    route.setLink(index, { master: bridgeIndex });
+    if (bridgeIndex === undefined) route.addAddress({ interfaceIndex: index, address: `${gateway}/24` });
+    else route.setLink(index, { master: bridgeIndex });
     route.setUp(index);
     inNetworkNamespace(fd, () => {
       using own = new RouteSocket();
@@ -75,7 +85,7 @@ export class Segment implements Disposable {
       const eth = own.link("eth0")!.index;
       own.addAddress({ interfaceIndex: eth, address: `${address}/24` });
       own.setUp(eth);
-      own.setRoute({ destination: "0.0.0.0/0", gateway: gatewayAddress });
+      own.setRoute({ destination: "0.0.0.0/0", gateway });
     });
     return {
       ...{ number, name: `m${number}`, address },

@@ -1,0 +1,213 @@
+/**
+ * Hostile clients against the HTTP proxy, one attack after another, each against a new process. Meanwhile a harmless client at
+ * another address asks every 50 ms. Prints what the attacker has achieved, what the other client has noticed, and the largest
+ * memory of the proxy. Needs root.
+ *
+ *   bun bench/ingress-attacks.ts [-o json] [--seconds 5] [--only NAME]
+ */
+import { readFileSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import { quantile } from "../src/lab/bench/figures.ts";
+import { flags, frameTypes, preface, settingIds } from "../src/lib/http/http2/frames.ts";
+import { type Header, HpackEncoder } from "../src/lib/http/http2/hpack.ts";
+import { listenHttp } from "../src/lib/http/index.ts";
+import { cpuSeconds, enterOwnNetwork } from "./support/agent.ts";
+import { flag, isJson, numberFlag } from "./support/flags.ts";
+import { startProxy } from "./support/ingress-proxy.ts";
+
+const options = { seconds: numberFlag("--seconds", 5), only: flag("--only", ""), role: flag("--role", "") };
+const [address, attacker, port, backendPort] = ["127.0.0.1", "127.0.0.2", 8080, 8081];
+const host = "s0.test";
+const largeBytes = 4 * 1024 * 1024;
+const hidden = `GET /smuggled HTTP/1.1\r\nhost: ${host}\r\n\r\n`;
+const post = (lines: string, body: string): string => `POST / HTTP/1.1\r\nhost: ${host}\r\n${lines}\r\n\r\n${body}`;
+const get = (path: string, lines = ""): string => `GET ${path} HTTP/1.1\r\nhost: ${host}\r\n${lines}\r\n`;
+
+/** Each resolves with what it has achieved. */
+const attacks: Readonly<Record<string, () => Promise<string>>> = {
+  none: () => Bun.sleep(options.seconds * 1000).then(() => ""),
+  smuggling: smuggle,
+  "headers without an end": () => flood(`GET / HTTP/1.1\r\n`, () => `x: ${"x".repeat(8_000)}\r\n`),
+  "15,000 silent connections": () => hold(15_000, "GET / HTTP/1.1\r\n"),
+  "2,000 responses that are not read": () => hold(2_000, get("/large")),
+  "HTTP/2: 50 × 128 responses without a window": () => {
+    const requests = Array.from({ length: 128 }, (_, index) => request(2 * index + 1, "/large"));
+    return hold(50, Buffer.concat([opening(0), ...requests]));
+  },
+  "HTTP/2: rapid reset": () =>
+    flood(opening(), (n) => Buffer.concat([request(2 * n + 1, "/"), frame(frameTypes.reset, 0, 2 * n + 1, uint32(8))])),
+  "HTTP/2: CONTINUATION": () =>
+    flood(Buffer.concat([opening(), frame(frameTypes.headers, 0, 1)]), () => frame(frameTypes.continuation, 0, 1)),
+  "HTTP/2: PING": () => flood(opening(), () => frame(frameTypes.ping, 0, 0, new Uint8Array(8))),
+  "HTTP/2: SETTINGS": () => flood(opening(), () => frame(frameTypes.settings, 0, 0)),
+};
+
+await enterOwnNetwork();
+if (options.role === "proxy") await serve();
+else if (options.role === "attacker") {
+  console.log(await attacks[options.only]!());
+  process.exit(0);
+} else await main();
+
+async function main(): Promise<void> {
+  const rows: object[] = [];
+  const spawn = (...args: string[]) =>
+    Bun.spawn([process.execPath, import.meta.path, "--seconds", String(options.seconds), ...args], {
+      stderr: "inherit",
+    });
+  const backend = serveBackend();
+  for (const attack of Object.keys(attacks).filter((name) => name.includes(options.only))) {
+    const proxy = spawn("--role", "proxy");
+    await proxy.stdout.getReader().read();
+    await ask();
+    const cpuBefore = cpuSeconds(proxy.pid);
+    const child = spawn("--role", "attacker", "--only", attack);
+    const timesMs: number[] = [];
+    while (child.exitCode === null) timesMs.push((await Promise.all([ask(), Bun.sleep(50)]))[0]);
+    const served = timesMs.filter((ms) => ms < Infinity);
+    const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${proxy.pid}/status`, "utf8"))![1]);
+    rows.push({
+      ...{ attack, achieved: (await child.stdout.text()).trim(), smuggled: backend.takeSmuggled() },
+      othersFailed: `${timesMs.length - served.length} of ${timesMs.length}`,
+      ...{ othersP50Ms: Math.round(quantile(served, 0.5)), othersMaxMs: Math.round(quantile(served, 1)) },
+      ...{ cpuSeconds: Math.round((cpuSeconds(proxy.pid) - cpuBefore) * 10) / 10, megabytes: Math.round(peak / 1024) },
+    });
+    proxy.kill();
+    await proxy.exited;
+  }
+  if (isJson) console.log(JSON.stringify(rows));
+  else console.table(rows);
+  process.exit(0);
+}
+
+/** Milliseconds; infinite for a request that fails. */
+async function ask(): Promise<number> {
+  const startMs = performance.now();
+  const init = { headers: { host }, keepalive: false, signal: AbortSignal.timeout(10_000) };
+  const text = await fetch(`http://${address}:${port}/`, init).then((response) => response.text(), String);
+  return text === "ok" ? performance.now() - startMs : Infinity;
+}
+
+async function serve(): Promise<void> {
+  const proxy = await startProxy({ routes: 1, backendPort, ports: [port] });
+  listenHttp({ hostname: address, port, onRequest: (client) => proxy.onRequest({ ...client, port }) });
+  console.log("ready");
+}
+
+/** Counts requests for `/smuggled` that lack the proxy's headers, wherever they are: no server could read these bytes that way. */
+function serveBackend(): { takeSmuggled(): number } {
+  let smuggled = 0;
+  const large = Buffer.alloc(largeBytes);
+  createServer((socket) => {
+    socket.on("error", () => undefined);
+    socket.on("data", (bytes) => {
+      const text = bytes.toString("latin1");
+      if (/GET \/smuggled HTTP\/1\.1\r?\n(?![^]*x-forwarded-for)/.test(text)) smuggled++;
+      if (!/^[A-Z]+ \//.test(text)) return;
+      const body = text.startsWith("GET /large") ? large : Buffer.from("ok");
+      socket.write(`HTTP/1.1 200 OK\r\ncontent-length: ${body.length}\r\n\r\n`);
+      socket.write(body);
+    });
+  }).listen({ port: backendPort, host: address, backlog: 8_192 });
+  return { takeSmuggled: () => ([smuggled, (smuggled = 0)] as const)[0] };
+}
+
+function open(): Promise<Socket> {
+  return new Promise((resolve) => {
+    const socket: Socket = connect({ host: address, port, localAddress: attacker }, () => resolve(socket));
+    socket.on("error", () => resolve(socket));
+  });
+}
+
+/** Messages whose end two programs could see at different places. */
+async function smuggle(): Promise<string> {
+  const chunks = `0\r\n\r\n${hidden}`;
+  const withLength = (line: string) => post(`content-length: ${chunks.length}\r\n${line}`, chunks);
+  const overHttp2 = (...frames: readonly Uint8Array[]) => Buffer.concat([opening(), ...frames]);
+  const begin = (...headers: readonly Header[]) => request(1, "/", headers, 0);
+  const data = (text: string, bits: number = flags.endStream) => frame(frameTypes.data, bits, 1, Buffer.from(text));
+  const encodings = ["transfer-encoding: chunked", "transfer-encoding : chunked", "transfer-encoding:\x0bchunked"];
+  const messages = [
+    ...[...encodings, "x: y\ntransfer-encoding: chunked", "x: y\rtransfer-encoding: chunked"].map(withLength),
+    ...["transfer-encoding:\r\n chunked", "transfer-encoding: xchunked", "content-length: 5"].map(withLength),
+    ...["+5", "0x5", "5, 5", "-1"].map((length) => post(`content-length: ${length}`, chunks)),
+    post("transfer-encoding: chunked, identity", chunks),
+    ...["1;\nx\r\n", "0x1\r\nx\r\n", "1\r\nxy\r\n", "10000000000000001\r\nx\r\n"].map((chunk) =>
+      post(encodings[0]!, chunk + chunks),
+    ),
+    post(encodings[0]!, chunks).replace("HTTP/1.1", "HTTP/1.0"),
+    overHttp2(begin(["content-length", "0"]), data(hidden)),
+    overHttp2(begin(["transfer-encoding", "chunked"]), data(chunks)),
+    overHttp2(request(1, "/", [["content-length", "50"]])),
+    overHttp2(request(1, "/", [["x", `y\r\n\r\n${hidden}`]])),
+    overHttp2(request(1, `/ HTTP/1.1\r\n\r\n${hidden}`)),
+    overHttp2(begin(), data("x", 0), headerFrame(1, [["x", `y\r\n\r\n${hidden}`]], flags.endStream)),
+  ];
+  for (const message of messages) {
+    const socket = await open();
+    socket.resume().write(message);
+    await Bun.sleep(200);
+    socket.destroy();
+  }
+  return `${messages.length} messages`;
+}
+
+/** Opens connections, sends `first`, and reads nothing. */
+async function hold(count: number, first: string | Uint8Array): Promise<string> {
+  const sockets: Socket[] = [];
+  while (sockets.length < count) {
+    const more = await Promise.all(Array.from({ length: Math.min(count, 500) }, open));
+    for (const socket of more) socket.pause().write(first);
+    sockets.push(...more);
+  }
+  await Bun.sleep(options.seconds * 1000);
+  const lines = readFileSync("/proc/net/tcp", "utf8").split("\n");
+  const established = lines.filter((line) => /: 0200007F:\w+ \w+:\w+ 01 /.test(line));
+  return `holds ${established.length} connections`;
+}
+
+/** Sends `first` and then `next` as fast as it can, on eight connections. It opens new ones for those that end. */
+async function flood(first: string | Uint8Array, next: (count: number) => string | Uint8Array): Promise<string> {
+  const batch = Buffer.concat(Array.from({ length: 1_000 }, (_, count) => Buffer.from(next(count))));
+  const endMs = performance.now() + options.seconds * 1000;
+  let connections = 0;
+  const work = async (): Promise<void> => {
+    while (performance.now() < endMs) {
+      const socket = await open();
+      connections++;
+      socket.resume().write(first);
+      while (socket.writable && performance.now() < endMs)
+        await new Promise((resolve) => socket.write(batch, () => setImmediate(resolve)));
+      socket.destroy();
+    }
+  };
+  await Promise.race([Promise.all(Array.from({ length: 8 }, work)), Bun.sleep(options.seconds * 1000 + 1000)]);
+  return `needs ${connections} connections`;
+}
+
+function uint32(value: number): Uint8Array {
+  return Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
+}
+
+function frame(type: number, bits: number, stream: number, payload: Uint8Array = new Uint8Array()): Uint8Array {
+  return Buffer.concat([uint32(payload.length).subarray(1), Uint8Array.of(type, bits), uint32(stream), payload]);
+}
+
+function opening(windowBytes = 65_535): Uint8Array {
+  const setting = Uint8Array.of(0, settingIds.initialWindowSize, ...uint32(windowBytes));
+  return Buffer.concat([preface, frame(frameTypes.settings, 0, 0, setting)]);
+}
+
+function headerFrame(stream: number, headers: readonly Header[], bits: number): Uint8Array {
+  return frame(frameTypes.headers, bits | flags.endHeaders, stream, new HpackEncoder().encode(headers, false));
+}
+
+function request(
+  stream: number,
+  path: string,
+  more: readonly Header[] = [],
+  bits: number = flags.endStream,
+): Uint8Array {
+  const pseudo = { ":method": "GET", ":scheme": "http", ":authority": host, ":path": path };
+  return headerFrame(stream, [...Object.entries(pseudo), ...more], bits);
+}
