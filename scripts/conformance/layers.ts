@@ -65,13 +65,21 @@ const packageSets = {
   shells: { packages: ["busybox-static", "bash-static"] },
   etcd: { packages: ["etcd-server"] },
   tools: {
-    packages: "base-files bash bind9-dnsutils curl iperf iproute2 libc-bin netcat-openbsd nginx socat".split(" "),
+    packages: "base-files bash bind9-dnsutils coreutils curl iperf iproute2 libc-bin netcat-openbsd nginx socat".split(
+      " ",
+    ),
     withDependencies: true,
   },
 };
 
+const hashOf = (content: string | Uint8Array): string => Bun.hash(content).toString(16);
+
 const debian = (set: keyof typeof packageSets): Promise<string> =>
-  unpackDebianPackages({ ...packageSets[set], suite, into: join(suiteCache, "debian", set) });
+  unpackDebianPackages({
+    ...packageSets[set],
+    suite,
+    into: join(suiteCache, "debian", hashOf(JSON.stringify(packageSets[set]))),
+  });
 
 const imageFile = (path: string): string => join(upstreamSource, "test", "images", path);
 
@@ -79,7 +87,7 @@ const users = "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/home:
 const groups = "root:x:0:\nnogroup:x:65534:\n";
 
 /** A change of this file makes new layers. */
-const folder = join(suiteCache, "layers", Bun.hash(fs.readFileSync(import.meta.path)).toString(16));
+const folder = join(suiteCache, "layers", hashOf(fs.readFileSync(import.meta.path)));
 const recordPath = join(folder, "layers.json");
 
 /** The layers that `ensureLayers` has made. */
