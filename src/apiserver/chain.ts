@@ -22,7 +22,7 @@ import { batchSize, isBatch } from "./handlers/write/batch.ts";
 import { statusResponse } from "./handlers/response/responses.ts";
 import type { Logger, World } from "../lib/base/index.ts";
 import type { Metrics } from "./metrics.ts";
-import { timeLimit, type TimeLimit } from "./time-limit.ts";
+import { timeLimit, type TimeLimit, wishedTimeoutMs } from "./time-limit.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";
 import type { Limits } from "./limits.ts";
 
@@ -178,7 +178,7 @@ const limitTime =
   async (context, next) => {
     if (isLongRunning(context.info)) return next(context);
     const { promise, reject } = Promise.withResolvers<never>();
-    const cancel = limit(reject);
+    const cancel = limit(reject, wishedTimeoutMs(context.url));
     // A link can throw synchronously, so `next` must be called inside of `try`.
     try {
       return await Promise.race([next(context), promise]);

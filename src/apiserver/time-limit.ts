@@ -1,12 +1,23 @@
-import { type ApiError, timeout } from "../api/index.ts";
-import type { Cancel, Clock } from "../lib/base/index.ts";
+import { type ApiError, badRequest, timeout } from "../api/index.ts";
+import { type Cancel, type Clock, parseDuration } from "../lib/base/index.ts";
 import type { Limits } from "./limits.ts";
 
-/** Calls back when the time of a request is over, unless it is cancelled before. */
-export type TimeLimit = (onTimeout: (error: ApiError) => void) => Cancel;
+/** Calls back when the time of a request is over, unless it is cancelled before. `wishedMs` can shorten that time. */
+export type TimeLimit = (onTimeout: (error: ApiError) => void, wishedMs?: number) => Cancel;
 
 /** A write that takes too long may still succeed: the error says only that it did not complete in time. */
 export const timeLimit =
   (clock: Clock, { requestTimeoutMs }: Limits): TimeLimit =>
-  (onTimeout) =>
-    clock.after(requestTimeoutMs, () => onTimeout(timeout("request did not complete within the allotted timeout")));
+  (onTimeout, wishedMs = requestTimeoutMs) =>
+    clock.after(Math.min(wishedMs, requestTimeoutMs), () =>
+      onTimeout(timeout("request did not complete within the allotted timeout")),
+    );
+
+/** The parameter `timeout` of a request. Undefined if it is absent or zero. Throws BadRequest. */
+export function wishedTimeoutMs(url: URL): number | undefined {
+  const text = url.search.includes("timeout=") ? url.searchParams.get("timeout") : null;
+  if (!text) return undefined;
+  const ms = parseDuration(text);
+  if (ms === undefined) throw badRequest(`invalid timeout specified in the request URL - ${JSON.stringify(text)}`);
+  return ms > 0 ? ms : undefined;
+}

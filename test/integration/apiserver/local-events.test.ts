@@ -65,6 +65,17 @@ test("lists share objects with events for clients that do not change them", asyn
   });
 });
 
+test("a client can shorten the time of its request", async () => {
+  const { storage, faults } = faulty();
+  await using api = await startServer({ storage });
+  const txn = storage.txn;
+  faults.txn = (request) =>
+    request.compare.some(({ key }) => key.endsWith("/stuck")) ? new Promise(() => {}) : txn(request);
+  const codeWith = async (timeout: string) =>
+    (await api.call("POST", `${configMaps}?timeout=${timeout}`, configMap("stuck"))).code;
+  expect([await codeWith("10ms"), await codeWith("soon")]).toEqual([504, 400]);
+});
+
 test("writes of one batch are answered one by one, or with a timeout", async () => {
   const { storage, faults } = faulty();
   const txn = storage.txn;
