@@ -16,7 +16,7 @@ export function validateForCreate(resource: ResourceDefinition, object: KubeObje
 
 export function validateForUpdate(resource: ResourceDefinition, next: KubeObject, old: KubeObject): FieldError[] {
   return unique([
-    ...validateObjectMetaUpdate(next.metadata, old.metadata),
+    ...validateObjectMetaUpdate(next.metadata, old.metadata, resource),
     ...(resource.validateUpdate?.(next, old) ?? []),
     ...(resource.validate?.(next) ?? []),
   ]);
@@ -24,7 +24,7 @@ export function validateForUpdate(resource: ResourceDefinition, next: KubeObject
 
 export function validateForStatusUpdate(resource: ResourceDefinition, next: KubeObject, old: KubeObject): FieldError[] {
   return unique([
-    ...validateObjectMetaUpdate(next.metadata, old.metadata),
+    ...validateObjectMetaUpdate(next.metadata, old.metadata, resource),
     ...(resource.validateStatusUpdate?.(next, old) ?? []),
   ]);
 }

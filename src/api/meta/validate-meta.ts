@@ -18,6 +18,8 @@ export interface MetaRules {
   readonly namespaced: boolean;
   /** See ResourceDefinition.validateName. */
   readonly validateName?: (name: string) => string[];
+  /** Present for custom resources. Their finalizers need no domain. */
+  readonly custom?: object;
 }
 
 /** For creates. The name must be generated and the namespace set already. */
@@ -36,13 +38,18 @@ export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules, path = "m
   }
   errors.push(...validateNamespace(meta, rules, path));
   errors.push(...validateNonnegative(meta.generation ?? 0, `${path}.generation`));
-  errors.push(...validateMutableMeta(meta, path));
+  errors.push(...validateMutableMeta(meta, rules, path));
   errors.push(...validateFinalizers(meta.finalizers, `${path}.finalizers`));
   return errors;
 }
 
 /** For updates: which fields may change, and the rules for those. `next` must have a resourceVersion. */
-export function validateObjectMetaUpdate(next: ObjectMeta, old: ObjectMeta, path = "metadata"): FieldError[] {
+export function validateObjectMetaUpdate(
+  next: ObjectMeta,
+  old: ObjectMeta,
+  rules: Pick<MetaRules, "custom"> = {},
+): FieldError[] {
+  const path = "metadata";
   const errors: FieldError[] = [];
   if (old.deletionTimestamp) errors.push(...validateNoNewFinalizers(next, old, path));
   if (!next.resourceVersion) {
@@ -54,7 +61,7 @@ export function validateObjectMetaUpdate(next: ObjectMeta, old: ObjectMeta, path
   for (const field of immutableFields) {
     if (next[field] !== old[field]) errors.push(...validateImmutable(next[field], old[field], `${path}.${field}`));
   }
-  errors.push(...validateMutableMeta(next, path, old));
+  errors.push(...validateMutableMeta(next, rules, path, old));
   return errors;
 }
 
@@ -75,7 +82,12 @@ function validateNamespace(meta: ObjectMeta, rules: MetaRules, path: string): Fi
 }
 
 /** Skips values that are identical to those in `old`, which were validated before. */
-function validateMutableMeta(meta: ObjectMeta, path: string, old: Partial<ObjectMeta> = {}): FieldError[] {
+function validateMutableMeta(
+  meta: ObjectMeta,
+  rules: Pick<MetaRules, "custom">,
+  path: string,
+  old: Partial<ObjectMeta> = {},
+): FieldError[] {
   const { labels, annotations, ownerReferences, finalizers, managedFields } = meta;
   const errors: FieldError[] = [];
   if (labels !== old.labels) errors.push(...validateLabels(labels, `${path}.labels`));
@@ -83,8 +95,9 @@ function validateMutableMeta(meta: ObjectMeta, path: string, old: Partial<Object
   if (ownerReferences !== old.ownerReferences) {
     errors.push(...validateOwnerReferences(ownerReferences, `${path}.ownerReferences`));
   }
+  const validateFinalizer = rules.custom ? validateQualifiedFinalizer : validateFinalizerName;
   for (const [index, each] of (finalizers !== old.finalizers ? (finalizers ?? []) : []).entries()) {
-    errors.push(...validateFinalizerName(each, `${path}.finalizers[${index}]`));
+    errors.push(...validateFinalizer(each, `${path}.finalizers[${index}]`));
   }
   if (managedFields !== old.managedFields)
     errors.push(...validateManagedFields(managedFields, `${path}.managedFields`));
@@ -136,7 +149,7 @@ function validateOwnerReference(reference: OwnerReference, path: string): FieldE
 
 function validateFinalizers(finalizers: readonly string[] | undefined, path: string): FieldError[] {
   const list = finalizers ?? [];
-  const errors = list.flatMap((each) => checkQualifiedName(each).map((message) => invalidValue(path, each, message)));
+  const errors = list.flatMap((each) => validateQualifiedFinalizer(each, path));
   if (list.includes(finalizerOrphan) && list.includes(finalizerForeground)) {
     const detail = `finalizer ${finalizerOrphan} and ${finalizerForeground} cannot be both set`;
     errors.push(invalidValue(path, list, detail));
@@ -144,9 +157,12 @@ function validateFinalizers(finalizers: readonly string[] | undefined, path: str
   return errors;
 }
 
+const validateQualifiedFinalizer = (name: string, path: string): FieldError[] =>
+  checkQualifiedName(name).map((message) => invalidValue(path, name, message));
+
 /** Finalizers have a domain, except for standard ones. Also for the spec of namespaces. */
 export function validateFinalizerName(name: string, path: string): FieldError[] {
-  const errors = checkQualifiedName(name).map((message) => invalidValue(path, name, message));
+  const errors = validateQualifiedFinalizer(name, path);
   if (!name.includes("/") && !standardFinalizers.includes(name)) {
     const detail = "name is neither a standard finalizer name nor is it fully qualified";
     errors.push(invalidValue(path, name, detail));

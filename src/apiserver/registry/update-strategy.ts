@@ -58,14 +58,14 @@ export const statusStrategy: UpdateStrategy = {
 /** Updates by the server itself, such as a binding: only metadata is validated. */
 export const internalStrategy: UpdateStrategy = {
   keepsGeneration: true,
-  validate: (_, next, old) => validateObjectMetaUpdate(next.metadata, old.metadata),
+  validate: (definition, next, old) => validateObjectMetaUpdate(next.metadata, old.metadata, definition),
 };
 
 /** Subresources that read and write their parent by rules of their own, such as finalize. */
 export const subresourceStrategy = (subresource: Subresource): UpdateStrategy => ({
   prepare: (_, next, old, context) => subresource.prepareForUpdate?.(next, old, context),
-  validate: (_, next, old) => [
-    ...validateObjectMetaUpdate(next.metadata, old.metadata),
+  validate: (definition, next, old) => [
+    ...validateObjectMetaUpdate(next.metadata, old.metadata, definition),
     ...(subresource.validateUpdate?.(next, old) ?? []),
   ],
 });

@@ -25,6 +25,17 @@ const warnings = (headers: Headers): string[] =>
     each!.replaceAll("\\", ""),
   );
 
+test("a finalizer without a domain is only worth a warning", async () => {
+  const group = "finalizers.example.com";
+  await define(cluster, definition(group, [version("v1", anything)]));
+  const metadata = { name: "a", finalizers: ["finalizer.example.com"] };
+  const made = await cluster.api.call("POST", things(group), { ...thing(group, "a"), metadata });
+  expect([made.code, warnings(made.headers)]).toEqual([201, [expect.stringContaining("prefer a domain-qualified")]]);
+  const patch = (name: string) =>
+    cluster.api.call("PATCH", `${things(group)}/a`, { metadata: { finalizers: [name] } }, mergePatch);
+  expect([(await patch("other")).code, (await patch("no spaces")).code]).toEqual([200, 422]);
+});
+
 describe("FieldValidation", () => {
   const embedded: JSONSchemaProps = { ...anything, "x-kubernetes-embedded-resource": true };
   const strict = "?fieldValidation=Strict";

@@ -50,5 +50,9 @@ function validateText(value: unknown, path: string, check: (text: string) => rea
 /** The name is optional, because templates usually have none. */
 function validateMetadata(metadata: ObjectMeta, path: string): FieldError[] {
   const named = metadata.name ? metadata : { ...metadata, name: "fakename" };
-  return validateObjectMeta(named, { namespaced: Boolean(metadata.namespace), validateName: checkPathSegment }, path);
+  return validateObjectMeta(
+    named,
+    { namespaced: Boolean(metadata.namespace), validateName: checkPathSegment, custom: {} },
+    path,
+  );
 }
