@@ -42,6 +42,24 @@ test("a Job completes, and its pods stay", async () => {
   await cluster.until(() => [...cluster.pods.list()].length === 0);
 });
 
+test("a Job that has run can be suspended and resumed, and then has a new start time", async () => {
+  await using cluster = await startCluster({ controllers: true });
+  const { client } = cluster;
+  const all = cluster.informers.informer(jobs);
+  const name = { name: "paused", namespace: "default" };
+  const status = () => all.get("default/paused")?.status;
+  const untilSuspended = (wanted: string) =>
+    cluster.until(() => findCondition(status()?.conditions, "Suspended")?.status === wanted, all);
+  await client.create(jobs, newJob("paused"));
+  await cluster.until(() => status()?.startTime, all);
+  await client.patch(jobs, name, { spec: { suspend: true } }, { type: "merge" });
+  await untilSuspended("True");
+  expect(status()!.startTime).toBeUndefined();
+  await client.patch(jobs, name, { spec: { suspend: false } }, { type: "merge" });
+  await untilSuspended("False");
+  expect(status()!.startTime).toBeDefined();
+});
+
 test("failed indexes are in the status; a deleted Job releases its pods", async () => {
   await using cluster = await startCluster({ controllers: true });
   endPods(cluster, (index) => (index === "1" ? "Failed" : "Succeeded"));

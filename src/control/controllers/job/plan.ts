@@ -74,7 +74,7 @@ export function planJob(facts: JobFacts): JobPlan {
   const { conditions, events, isResumed } = planConditions(facts, outcome, isOver);
   // activeDeadlineSeconds starts with the first pods, and again when a suspended Job is resumed.
   const begun = isResumed ? undefined : job.status?.startTime;
-  const startTime = job.spec?.suspend && !outcome ? begun : (begun ?? formatTime(nowMs));
+  const startTime = job.spec?.suspend && !outcome ? undefined : (begun ?? formatTime(nowMs));
   const isComplete = isOver && outcome.type === "Complete";
   const waits = [waitMs, deadlineInMs(job, nowMs)].filter((each) => each !== undefined && each > 0) as number[];
   return {

@@ -167,8 +167,11 @@ function transitionErrors(next: Job, old: Job): FieldError[] {
   if (before.completionTime && after.completionTime && before.completionTime !== after.completionTime) {
     errors.push(invalidValue("status.completionTime", after.completionTime, "field is immutable"));
   }
-  if (before.startTime && before.startTime !== after.startTime && !next.spec?.suspend) {
-    errors.push(required("status.startTime", "startTime cannot be removed for unsuspended job"));
+  const isResumed = isConditionTrue(before.conditions, "Suspended") && !isConditionTrue(after.conditions, "Suspended");
+  if (before.startTime && before.startTime !== after.startTime && !next.spec?.suspend && !isResumed) {
+    errors.push(
+      invalidValue("status.startTime", after.startTime ?? null, "field is immutable for unsuspended job once set"),
+    );
   }
   const wasSuccessful = isConditionTrue(before.conditions, "SuccessCriteriaMet");
   const isSuccessful = isConditionTrue(after.conditions, "SuccessCriteriaMet");
