@@ -83,7 +83,7 @@ export function claimsOf(statefulSet: StatefulSet, ordinal: number): ReadonlyMap
 /**
  * The owner references that decide with which object a claim is deleted (KEP-1847): with the StatefulSet for
  * `whenDeleted: Delete`, and with its pod for `whenScaled: Delete` if the pod is surplus. Undefined if the references
- * are right already. References to other objects stay.
+ * are right already. References to other objects stay, and a claim that another object controls is left to that one.
  */
 export function ownersOfClaim(
   statefulSet: StatefulSet,
@@ -97,8 +97,10 @@ export function ownersOfClaim(
   const present = claim.metadata.ownerReferences ?? [];
   const mine = (each: OwnerReference) =>
     each.uid === statefulSet.metadata.uid || (each.kind === "Pod" && each.name === pod.metadata.name);
+  const others = present.filter((each) => !mine(each));
+  if (others.some(({ controller }) => controller)) return others.length === present.length ? undefined : others;
   const wanted = [
-    ...present.filter((each) => !mine(each)),
+    ...others,
     ...(goesWithSet ? [newControllerRef(statefulSet, { apiVersion: "apps/v1", kind: "StatefulSet" })] : []),
     ...(goesWithPod ? [newControllerRef(pod, { apiVersion: "v1", kind: "Pod" })] : []),
   ];

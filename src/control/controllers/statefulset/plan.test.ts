@@ -191,6 +191,14 @@ describe("a member", () => {
     });
   });
 
+  test("leaves a claim alone that another object controls", () => {
+    const persistentVolumeClaimRetentionPolicy = { whenDeleted: "Delete", whenScaled: "Delete" };
+    const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy });
+    const claim = claimsOf(set, 1).get("data")!;
+    claim.metadata.ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: "c", uid: "c", controller: true }];
+    expect(ownersOfClaim(set, claim, testPod("db-1"), true)).toBeUndefined();
+  });
+
   test("has claims whose owners follow the retention policy", () => {
     const pod = testPod("db-1");
     const owners = (whenDeleted: string, whenScaled: string, isSurplus: boolean) => {
