@@ -133,6 +133,15 @@ test("when the Job fails, running pods are deleted first and counted as failures
   expect(play.is).toEndWith("Failed:BackoffLimitExceeded");
 });
 
+test("a Job does not finish while one of its pods is terminating", () => {
+  const { job, pods, nowMs } = new Play().settle().end("Succeeded").settle();
+  const unfinished = { ...job, status: { startTime: job.status!.startTime!, succeeded: 1 } };
+  const typesWith = (all: readonly Pod[]) =>
+    planJob({ job: unfinished, pods: all, nowMs }).status.conditions?.map(({ type }) => type);
+  expect(typesWith([...pods, testPod("leaving", { deleting: true })])).toEqual(["SuccessCriteriaMet"]);
+  expect(typesWith(pods)).toEqual(["SuccessCriteriaMet", "Complete"]);
+});
+
 test("every pod is counted once, also if steps are repeated or delayed", () => {
   const play = new Play({ parallelism: 5, completions: 10, backoffLimit: 100 });
   for (let round = 0; play.is === "" && round < 100; round++) {

@@ -70,7 +70,7 @@ export function planJob(facts: JobFacts): JobPlan {
   const { create, deleteUncounted, waitMs }: PodsPlan = isIdle
     ? { create: [], deleteUncounted: [] }
     : planPods(facts, count, active);
-  const isOver = outcome !== undefined && !count.isOpen && active.length === 0;
+  const isOver = outcome !== undefined && !count.isOpen && active.length === 0 && !pods.some(isTerminating);
   const { conditions, events, isResumed } = planConditions(facts, outcome, isOver);
   // activeDeadlineSeconds starts with the first pods, and again when a suspended Job is resumed.
   const begun = isResumed ? undefined : job.status?.startTime;
