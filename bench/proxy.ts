@@ -12,7 +12,7 @@ import { quantile } from "../src/lab/bench/figures.ts";
 import { createSystemWorld } from "../src/lib/base/edge.ts";
 import { setNetworkNamespace } from "../src/lib/linux/edge/index.ts";
 import { createPodNetwork } from "../src/node/network/edge/index.ts";
-import { createDataplane } from "../src/node/proxy/edge/index.ts";
+import { createDataplanes } from "../src/node/proxy/edge/index.ts";
 import { createProxy } from "../src/node/proxy/index.ts";
 import { MemoryInformer } from "../test/netns/memory-informer.ts";
 import { isRoot, TestNamespace, timeConnects } from "../test/netns/netns.ts";
@@ -72,8 +72,8 @@ async function measure(count: number): Promise<Figures> {
     const real = index === count - 1 ? servers.map(({ ip }) => ip) : endpointsOf(index, 0);
     endpointSlices.put(slice(`s${index}`, real, [{ port: 8080 }]));
   }
-  const dataplane = await createDataplane({ world, mode: options.mode, clusterCidr, serviceCidr });
-  const proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplane });
+  const dataplanes = await createDataplanes({ world, mode: options.mode, clusterCidr, serviceCidr });
+  const proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplanes });
   let beganMs = performance.now();
   proxy.start();
   await proxy.synced;

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
+import type { IpFamily } from "../src/lib/base/index.ts";
 import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
 import { ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
@@ -13,6 +14,7 @@ import { runSuite, type SuiteOptions } from "./conformance/suite.ts";
 interface Options extends SelectionOptions {
   readonly nodes: number;
   readonly procs: number;
+  readonly ipFamilies: string;
   readonly results: string;
   readonly keep?: boolean;
   readonly specs: boolean;
@@ -36,6 +38,11 @@ const program = new Command("npm run conformance --")
     ]),
   )
   .option("--nodes <number>", "size of the cluster", count, 3)
+  .addOption(
+    new Option("--ip-families <list>", "of the cluster")
+      .choices(["IPv4", "IPv6", "IPv4,IPv6", "IPv6,IPv4"])
+      .default("IPv4"),
+  )
   .option("--procs <number>", "specs at a time", count, 8)
   .option("--results <dir>", "for e2e.log, junit_01.xml and the logs of the agents", "dist/conformance")
   .option("--keep", "keep the cluster running afterwards, until Ctrl-C")
@@ -80,7 +87,8 @@ async function runInNamespaces(): Promise<number> {
   for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log}").scanSync(results)) rmSync(join(results, file));
 
   console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
-  await using cluster = await startCluster({ nodes: options.nodes, agentFlags: program.args, results });
+  const families = options.ipFamilies.split(",") as IpFamily[];
+  await using cluster = await startCluster({ nodes: options.nodes, families, agentFlags: program.args, results });
   const kubectl = `${programPath("kubectl")} --kubeconfig ${cluster.kubeconfig}`;
   console.log(`the cluster is ready:\n  nsenter --target ${process.pid} --net ${kubectl} get nodes`);
   const hasPassed =
@@ -93,9 +101,14 @@ async function runInNamespaces(): Promise<number> {
 }
 
 /** Prints the summary. Resolves with true if specs ran, all have passed, and all agents still run. */
-async function test(cluster: Cluster, suite: Omit<SuiteOptions, "procs" | "kubeconfig">): Promise<boolean> {
+async function test(cluster: Cluster, suite: Omit<SuiteOptions, "procs" | "nodes" | "kubeconfig">): Promise<boolean> {
   const { results } = suite;
-  const isSuccess = await runSuite({ ...suite, procs: options.procs, kubeconfig: cluster.kubeconfig });
+  const isSuccess = await runSuite({
+    ...suite,
+    procs: options.procs,
+    nodes: options.nodes,
+    kubeconfig: cluster.kubeconfig,
+  });
   const junit = join(results, "junit_01.xml");
   const specs = existsSync(junit) ? parseJunit(readFileSync(junit, "utf8")) : [];
   console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${join(results, "e2e.log")}.`);

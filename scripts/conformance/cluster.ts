@@ -2,6 +2,7 @@
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { type IpFamily, joinHostPort } from "../../src/lib/base/index.ts";
 import { Agent, gatewayAddress, Segment, startAll } from "../../src/lab/chaos/index.ts";
 import { createSystemWorld } from "../../src/lib/base/edge.ts";
 import { mustRun, run } from "../run.ts";
@@ -10,6 +11,7 @@ import { registryName, startRegistry } from "./registry.ts";
 
 export interface ClusterOptions {
   readonly nodes: number;
+  readonly families: readonly IpFamily[];
   /** Further flags of every agent. */
   readonly agentFlags: readonly string[];
   /** The folder that gets the kubeconfig and the logs of the agents. */
@@ -22,14 +24,17 @@ export interface Cluster extends AsyncDisposable {
   crashed(): readonly string[];
 }
 
+const podCidrs = { IPv4: "10.42.0.0/16", IPv6: "fd00:42::/56" } as const;
 const builtAgent = resolve(import.meta.dir, "..", "..", "dist", "agent");
 
 /** Needs root, and network and mount namespaces that no other program uses. Resolves when all agents are ready. */
-export async function startCluster({ nodes, agentFlags, results }: ClusterOptions): Promise<Cluster> {
+export async function startCluster({ nodes, families, agentFlags, results }: ClusterOptions): Promise<Cluster> {
   await using stack = new AsyncDisposableStack();
   const folder = mkdtempSync(join(tmpdir(), "kubun-conformance-"));
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
-  const segment = stack.use(new Segment(nodes));
+  // The registry and the name server have IPv4 only.
+  const segment = stack.use(new Segment(nodes, { families: [...new Set([...families, "IPv4" as const])] }));
+  const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
   const authorityFile = join(folder, "registry-ca.crt");
   stack.use(await startRegistry({ address: gatewayAddress, authorityFile }));
   stack.use(await startNameServer(gatewayAddress, new Map([[registryName, gatewayAddress]])));
@@ -42,14 +47,17 @@ export async function startCluster({ nodes, agentFlags, results }: ClusterOption
   const command = ["env", `NODE_EXTRA_CA_CERTS=${authorityFile}`, binary];
   const agents = segment.machines.map((machine) => {
     const logFile = join(results, `${machine.name}.log`);
-    return new Agent({ world, machine, command, directory: folder, flags: agentFlags, logFile });
+    const flags = machine.number === 1 ? [...clusterFlags, ...agentFlags] : agentFlags;
+    return new Agent({ world, machine, command, directory: folder, flags, logFile });
   });
   stack.defer(async () => void (await Promise.all(agents.map((agent) => remove(agent, binary)))));
   await startAll(agents);
 
   const kubeconfig = join(results, "kubeconfig");
   const own = await Bun.file(agents[0]!.kubeconfig).text();
-  writeFileSync(kubeconfig, own.replaceAll("127.0.0.1", agents[0]!.machine.address), { mode: 0o600 });
+  writeFileSync(kubeconfig, own.replaceAll("127.0.0.1:", joinHostPort(agents[0]!.machine.address, "")), {
+    mode: 0o600,
+  });
   const parts = stack.move();
   return {
     kubeconfig,

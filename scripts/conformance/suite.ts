@@ -7,6 +7,8 @@ import type { Selection } from "./selections.ts";
 export interface SuiteOptions extends Selection {
   /** How many specs run at a time. Those marked `[Serial]` run alone, after the others. */
   readonly procs: number;
+  /** Without it, specs that need two nodes are skipped. */
+  readonly nodes: number;
   readonly kubeconfig: string;
   /** The folder that gets `e2e.log` and `junit_01.xml`. */
   readonly results: string;
@@ -24,7 +26,12 @@ export async function runSuite(options: SuiteOptions): Promise<boolean> {
     ...skip.map((pattern) => `--skip=${pattern}`),
     `--label-filter=${labels.map((query) => `(${query})`).join(" && ")}`,
   ];
-  const suiteFlags = [`--kubeconfig=${kubeconfig}`, `--report-dir=${results}`, "--disable-log-dump"];
+  const suiteFlags = [
+    `--kubeconfig=${kubeconfig}`,
+    `--report-dir=${results}`,
+    `--num-nodes=${options.nodes}`,
+    "--disable-log-dump",
+  ];
   const ginkgo = Bun.spawn([programPath("ginkgo"), ...ginkgoFlags, programPath("e2e.test"), "--", ...suiteFlags], {
     cwd: results,
     env: { ...process.env, PATH: `${dirname(programPath("kubectl"))}:${process.env["PATH"]}` },

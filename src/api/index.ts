@@ -87,3 +87,4 @@ export {
   type OpenApiV2,
   type OpenApiV3,
 } from "./openapi/index.ts";
+export { familiesOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";

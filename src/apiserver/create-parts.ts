@@ -1,4 +1,5 @@
 /** Builds the parts of an API server that its handlers use. */
+import { cidrsOf } from "../lib/base/index.ts";
 import { type Gateway, gatewayGroup, type ReferenceGrant, type ResourceDefinition } from "../api/index.ts";
 import { Access } from "./access.ts";
 import { defaultAccess } from "./access-settings.ts";
@@ -132,6 +133,8 @@ function lifecycleRules(
   objects: CachedObjects,
 ): readonly LifecycleRules[] {
   const { storage, world, serviceCidr, nodePortRange: nodePorts } = options;
+  const ranges = cidrsOf(serviceCidr);
+  const families = ranges.map(({ family }) => family);
   const seen = (revision: number) => cache.atLeast(revision);
   return [
     namespaceLifecycle,
@@ -139,7 +142,7 @@ function lifecycleRules(
     ...eventLifecycles,
     ...kubeletKeyLifecycles(storage),
     ...configurationLifecycles(seen),
-    serviceLifecycle({ storage, world, clusterIps: serviceRanges(objects, serviceCidr), nodePorts }),
+    serviceLifecycle({ storage, world, families, clusterIps: serviceRanges(objects, ranges), nodePorts }),
     addressLifecycle(objects),
   ];
 }

@@ -29,7 +29,10 @@ export interface ApiServerOptions {
   /** All kinds, in discovery order. Of several versions, the first definition is the storage version. */
   readonly resources: readonly ResourceDefinition[];
   readonly serviceAccounts: ServiceAccountKeys;
-  /** IPv4, e.g. `10.43.0.0/16`. The first address is the `kubernetes` Service's, the tenth is kept for DNS. */
+  /**
+   * E.g. `10.43.0.0/16`, or one range of each IP family with a comma, the primary one first. The first
+   * address is the `kubernetes` Service's, the tenth is kept for DNS.
+   */
   readonly serviceCidr: string;
   readonly nodePortRange: { readonly first: number; readonly last: number };
   /** The addresses by which pods and clients reach this API server. */

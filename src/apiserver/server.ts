@@ -1,5 +1,5 @@
 /** The API server: its parts joined, its start and its end. `create-parts.ts` builds most of them. */
-import { ipv4AddressAt, ipv4Cidr } from "../lib/base/index.ts";
+import { addressAt, cidrsOf, joinHostPort } from "../lib/base/index.ts";
 import type { LeaderKey } from "../store/mvcc/index.ts";
 import { unauthorized } from "../api/index.ts";
 import { createAggregation, type Aggregation } from "./aggregation/index.ts";
@@ -101,7 +101,7 @@ function createHandlers(
   const respondToPath = createNonResourcePaths({
     discovery: {
       catalogue: versions,
-      serverAddress: `${advertise.addresses[0] ?? "127.0.0.1"}:${advertise.port}`,
+      serverAddress: joinHostPort(advertise.addresses[0] ?? "127.0.0.1", advertise.port),
       get remotes() {
         return aggregator.remotes;
       },
@@ -191,7 +191,7 @@ function bootstrapOptions(
     ...{ registry, versions, leaderKey: of.leaderKey },
     advertise: { addresses: of.addresses, port: advertise.port },
     serviceCidr,
-    clusterIp: ipv4AddressAt(ipv4Cidr(serviceCidr), kubernetesOffset),
+    clusterIp: addressAt(cidrsOf(serviceCidr)[0]!, kubernetesOffset),
     nowMs: world.clock.now(),
   };
 }

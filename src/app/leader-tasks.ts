@@ -6,7 +6,7 @@ import { createProviders } from "../control/autoscaler/edge/index.ts";
 import { NodeAutoscaler } from "../control/autoscaler/index.ts";
 import { kubeletServingSigner, type LoadBalancerOptions, startControllers } from "../control/controllers/index.ts";
 import { startScheduler } from "../control/scheduler/index.ts";
-import { followClockSteps, ipv4Cidr } from "../lib/base/index.ts";
+import { cidrsOf, followClockSteps } from "../lib/base/index.ts";
 import { fingerprintOf, signCertificateRequest } from "../lib/pki/index.ts";
 import { LeaderTaskRunner, MembershipReconciler, NodeProber, type NodeRecord } from "../store/cluster/index.ts";
 import type { LeaderKey } from "../store/mvcc/index.ts";
@@ -152,7 +152,7 @@ function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } 
         async sign(request, options) {
           if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);
           const certificate = await signCertificateRequest(pki.kubeletCa, request, options);
-          return refuseNamesOfApi(certificate, ipv4Cidr(config.serviceCidr));
+          return refuseNamesOfApi(certificate, cidrsOf(config.serviceCidr));
         },
       },
       probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),

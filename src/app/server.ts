@@ -5,13 +5,12 @@ import type { ApiServer } from "../apiserver/index.ts";
 import { type ClusterPki, publicKeyOf } from "../lib/pki/index.ts";
 import { type NodeRecord, ProbeResponder, putNode } from "../store/cluster/index.ts";
 import { releasePorts } from "../node/proxy/edge/index.ts";
-import { ipv4Cidr, sleep, type World } from "../lib/base/index.ts";
+import { cidrsOf, isLoopbackIp, joinHostPort, sleep, type World } from "../lib/base/index.ts";
 import { type Past, StorageError } from "../store/mvcc/index.ts";
 import { LiveCertificates } from "./certificates/live-certificates.ts";
 import { kubeletTls } from "./certificates/live-options.ts";
 import { catchUpWithAuthorities, renewAllCertificates, type RenewingServer } from "./certificates/renewal.ts";
 import { type Addresses, chooseAddresses } from "./config/addresses.ts";
-import { isLoopback } from "./config/addresses.ts";
 import { clusterPorts } from "./config/cluster-ports.ts";
 import type { NodeConfig } from "./config/config.ts";
 import { writeNodeFile } from "./config/node-file.ts";
@@ -53,9 +52,9 @@ export async function startServer(start: StartContext): Promise<void> {
   const isFirst = node.cluster.isFounder && node.cluster.isRestored !== true;
   const knownCidr = node.nodePodCidr ?? (isFirst ? firstNodeCidr(config.podCidr) : undefined);
   const nodeParts = new NodeParts(start);
-  const early = knownCidr === undefined ? undefined : { gateway: await nodeParts.prepare(knownCidr) };
-  const firstAddresses = chooseAddresses(config, early?.gateway);
-  report.onPart("node", `${config.nodeName} at ${firstAddresses.advertise}`);
+  const early = knownCidr === undefined ? undefined : { gateways: await nodeParts.prepare(knownCidr) };
+  const firstAddresses = chooseAddresses(config, early?.gateways);
+  report.onPart("node", `${config.nodeName} at ${firstAddresses.internal.join(" and ")}`);
   report.onPart("data", paths.root);
 
   const certificates = new LiveCertificates(await loadPki(start, firstAddresses));
@@ -79,8 +78,8 @@ export async function startServer(start: StartContext): Promise<void> {
   await apiServer.ready;
 
   const nodeClient = localClient(apiServer, { user: nodeUser(config.nodeName), part: "kubelet" });
-  const { gateway } = early ?? { gateway: await nodeParts.prepare(await podCidrOf(start, nodeClient)) };
-  const addresses = chooseAddresses(config, gateway);
+  const { gateways } = early ?? { gateways: await nodeParts.prepare(await podCidrOf(start, nodeClient)) };
+  const addresses = chooseAddresses(config, gateways);
   const control = serveControlSocket(paths.root, {
     ...{
       images: nodeParts.images,
@@ -167,7 +166,8 @@ const patienceMs = 5_000;
 
 function releaseClusterPorts(config: NodeConfig, { log }: World): void {
   if (config.disabled.has("proxy")) return;
-  const count = releasePorts({ ports: clusterPorts(config), serviceCidr: ipv4Cidr(config.serviceCidr) });
+  const ports = clusterPorts(config);
+  const count = cidrsOf(config.serviceCidr).reduce((sum, serviceCidr) => sum + releasePorts({ ports, serviceCidr }), 0);
   if (count > 0) log.warn(`removed ${count} Service rules that redirected the traffic between servers`);
 }
 
@@ -177,11 +177,11 @@ function ownRecord({ config, node, store, addresses, pki }: ServerContext): Node
     role: "server",
     wants: config.role === "voter" ? "voter" : "auto",
     memberId: node.cluster.memberId,
-    peerAddress: store.member === undefined ? "" : `${addresses.node}:${config.peerPort}`,
+    peerAddress: store.member === undefined ? "" : joinHostPort(addresses.node, config.peerPort),
     address: addresses.node,
-    endpoint: isLoopback(addresses.advertise) ? "" : addresses.advertise,
+    endpoint: isLoopbackIp(addresses.advertise) ? "" : addresses.advertise,
     apiPort: config.apiPort,
-    etcdAddress: servesEtcd(config) ? `${config.etcdListen.address}:${config.etcdListen.port}` : "",
+    etcdAddress: servesEtcd(config) ? joinHostPort(config.etcdListen.address, config.etcdListen.port) : "",
     zone: config.labels["topology.kubernetes.io/zone"] ?? "",
     isEligible: true,
     nodeKey: publicKeyOf(pki.nodeKey),
@@ -198,5 +198,5 @@ async function startEtcdApi(
   const server = await serveEtcdApi({ world, member, listen, pki, nodeName, nodes: () => records.nodes });
   certificates.follow(["etcdServer", "etcdCa"], () => server.reload(etcdTls(pki)));
   parts.add("etcd API", () => server.close());
-  report.onPart("etcd API", `https://${listen.address}:${listen.port}`);
+  report.onPart("etcd API", `https://${joinHostPort(listen.address, listen.port)}`);
 }

@@ -32,7 +32,7 @@ export async function startWorker(start: StartContext): Promise<void> {
   report.onPart("node", `${config.nodeName}, a worker`);
   report.onPart("data", paths.root);
   // The pod network does not exist yet, so this is an address of the machine.
-  const first = await openForwarder(start, listenAddresses(config, chooseAddresses(config, undefined))[0]!);
+  const first = await openForwarder(start, listenAddresses(config, chooseAddresses(config))[0]!);
   parts.add("API port", () => first.close());
   report.onPart("API server", `${localServer(config)}, forwarded to ${node.cluster.servers.length} servers`);
   const certificates = {

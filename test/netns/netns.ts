@@ -3,7 +3,7 @@
  * need no helper processes and no waiting. The kernel finishes TCP handshakes without an accept, and everything here is
  * on one machine: what has been sent has arrived.
  */
-import { ipv4Bytes } from "../../src/lib/base/index.ts";
+import { familyOf, formatIpBytes, hostCidr, ipBytes, withoutMapping } from "../../src/lib/base/index.ts";
 import { dlopen, FFIType, ptr, read, type Pointer } from "bun:ffi";
 import { closeSync, openSync } from "node:fs";
 import { errnoName } from "../../src/lib/linux/index.ts";
@@ -110,11 +110,11 @@ export function timeConnects(
   const times: number[] = [];
   client.run(() => {
     for (let index = 0; index < target.count; index++) {
-      const fd = check(libc.socket(AF_INET, SOCK.stream, 0), "socket");
+      const fd = check(libc.socket(domainOf(target.address), SOCK.stream, 0), "socket");
       setTimeouts(fd, receiveTimeoutMs);
       check(libc.setsockopt(fd, 1, 13, ptr(lingerZero), 8), "setsockopt");
       const beganMs = performance.now();
-      const result = libc.connect(fd, ptr(address), 16);
+      const result = libc.connect(fd, ptr(address), addressBytes);
       times.push(performance.now() - beganMs);
       check(result, "connect");
       closeSync(fd);
@@ -130,7 +130,10 @@ interface ConnectOptions {
   readonly timeoutMs?: number;
 }
 
-const AF_INET = 2;
+const domains = { IPv4: 2, IPv6: 10 } as const;
+const domainOf = (address: string): number => domains[familyOf(address)];
+/** Room for an address of either family. */
+const addressBytes = 28;
 const SOCK = { stream: 1 | 0o2000000, datagram: 2 | 0o2000000, raw: 3 | 0o2000000 } as const;
 const receiveTimeoutMs = 2000;
 
@@ -170,11 +173,11 @@ export class Listener implements Disposable {
   readonly #fd: number;
   readonly port: number;
   constructor(address: string, port: number) {
-    this.#fd = check(libc.socket(AF_INET, SOCK.stream, 0), "socket");
+    this.#fd = check(libc.socket(domainOf(address), SOCK.stream, 0), "socket");
     setTimeouts(this.#fd, receiveTimeoutMs);
     // SO_REUSEADDR: connections of an earlier listener may be in TIME_WAIT.
     check(libc.setsockopt(this.#fd, 1, 2, ptr(Uint32Array.of(1)), 4), "setsockopt");
-    check(libc.bind(this.#fd, ptr(socketAddress(address, port)), 16), "bind");
+    check(libc.bind(this.#fd, ptr(socketAddress(address, port)), addressBytes), "bind");
     check(libc.listen(this.#fd, 512), "listen");
     this.port = localAddress(this.#fd).port;
   }
@@ -182,8 +185,8 @@ export class Listener implements Disposable {
   /** Throws EAGAIN if no connection arrives in time. With `wait: false` it does not wait. */
   accept(options: { readonly wait?: boolean } = {}): Connection {
     if (options.wait === false) setTimeouts(this.#fd, 1);
-    const address = new Uint8Array(16);
-    const fd = check(libc.accept(this.#fd, ptr(address), ptr(Uint32Array.of(16))), "accept");
+    const address = new Uint8Array(addressBytes);
+    const fd = check(libc.accept(this.#fd, ptr(address), ptr(Uint32Array.of(addressBytes))), "accept");
     setTimeouts(fd, receiveTimeoutMs);
     if (options.wait === false) setTimeouts(this.#fd, receiveTimeoutMs);
     return new Connection(fd, parseSocketAddress(address).address);
@@ -210,15 +213,15 @@ export class UdpSocket implements Disposable {
   readonly port: number;
   constructor(address: string, port: number, rawProtocol?: number) {
     const type = rawProtocol === undefined ? SOCK.datagram : SOCK.raw;
-    this.#fd = check(libc.socket(AF_INET, type, rawProtocol ?? 0), "socket");
+    this.#fd = check(libc.socket(domainOf(address), type, rawProtocol ?? 0), "socket");
     setTimeouts(this.#fd, receiveTimeoutMs);
-    check(libc.bind(this.#fd, ptr(socketAddress(address, port)), 16), "bind");
+    check(libc.bind(this.#fd, ptr(socketAddress(address, port)), addressBytes), "bind");
     this.port = localAddress(this.#fd).port;
   }
 
   /** After this, `send` and `receive` report ICMP errors. */
   connect(address: string, port: number): this {
-    check(libc.connect(this.#fd, ptr(socketAddress(address, port)), 16), "connect");
+    check(libc.connect(this.#fd, ptr(socketAddress(address, port)), addressBytes), "connect");
     return this;
   }
 
@@ -228,7 +231,7 @@ export class UdpSocket implements Disposable {
 
   sendBytes(bytes: Uint8Array, to?: { readonly address: string; readonly port: number }): this {
     const address = to === undefined ? null : ptr(socketAddress(to.address, to.port));
-    check(libc.sendto(this.#fd, ptr(bytes), bytes.length, 0, address, to === undefined ? 0 : 16), "sendto");
+    check(libc.sendto(this.#fd, ptr(bytes), bytes.length, 0, address, to === undefined ? 0 : addressBytes), "sendto");
     return this;
   }
 
@@ -237,15 +240,15 @@ export class UdpSocket implements Disposable {
     readonly address: string;
     readonly port: number;
   } {
-    const from = new Uint8Array(16);
+    const from = new Uint8Array(addressBytes);
     return { text: new TextDecoder().decode(this.receiveBytes(options, from)), ...parseSocketAddress(from) };
   }
 
-  receiveBytes(options: { readonly timeoutMs?: number } = {}, from = new Uint8Array(16)): Uint8Array {
+  receiveBytes(options: { readonly timeoutMs?: number } = {}, from = new Uint8Array(addressBytes)): Uint8Array {
     setTimeouts(this.#fd, options.timeoutMs ?? receiveTimeoutMs);
     const bytes = new Uint8Array(65536);
     const length = check(
-      libc.recvfrom(this.#fd, ptr(bytes), bytes.length, 0, ptr(from), ptr(Uint32Array.of(16))),
+      libc.recvfrom(this.#fd, ptr(bytes), bytes.length, 0, ptr(from), ptr(Uint32Array.of(addressBytes))),
       "recvfrom",
     );
     return bytes.subarray(0, length);
@@ -262,11 +265,11 @@ export class UdpSocket implements Disposable {
 }
 
 function connectTcp(address: string, port: number, options: ConnectOptions): Connection {
-  const fd = check(libc.socket(AF_INET, SOCK.stream, 0), "socket");
+  const fd = check(libc.socket(domainOf(address), SOCK.stream, 0), "socket");
   try {
     setTimeouts(fd, options.timeoutMs ?? receiveTimeoutMs);
-    if (options.from !== undefined) check(libc.bind(fd, ptr(socketAddress(options.from, 0)), 16), "bind");
-    check(libc.connect(fd, ptr(socketAddress(address, port)), 16), "connect");
+    if (options.from !== undefined) check(libc.bind(fd, ptr(socketAddress(options.from, 0)), addressBytes), "bind");
+    check(libc.connect(fd, ptr(socketAddress(address, port)), addressBytes), "connect");
     setTimeouts(fd, receiveTimeoutMs);
     return new Connection(fd, address);
   } catch (error) {
@@ -278,22 +281,25 @@ function connectTcp(address: string, port: number, options: ConnectOptions): Con
 /** Both directions; SO_SNDTIMEO also bounds connect. */
 function setTimeouts(fd: number, timeoutMs: number): void {
   const value = BigInt64Array.of(BigInt(Math.floor(timeoutMs / 1000)), BigInt((timeoutMs % 1000) * 1000));
-  for (const option of [20, 21]) check(libc.setsockopt(fd, 1, option, ptr(value), 16), "setsockopt");
+  for (const option of [20, 21]) check(libc.setsockopt(fd, 1, option, ptr(value), addressBytes), "setsockopt");
 }
 
+/** sockaddr_in or sockaddr_in6. */
 function socketAddress(address: string, port: number): Uint8Array {
-  const bytes = new Uint8Array(16);
-  bytes.set([AF_INET, 0, port >> 8, port & 255, ...ipv4Bytes(address)]);
+  const bytes = new Uint8Array(addressBytes);
+  bytes.set([domainOf(address), 0, port >> 8, port & 255]);
+  bytes.set(ipBytes(address), familyOf(address) === "IPv4" ? 4 : 8);
   return bytes;
 }
 
 function parseSocketAddress(bytes: Uint8Array): { readonly address: string; readonly port: number } {
-  return { address: [...bytes.subarray(4, 8)].join("."), port: ((bytes[2] ?? 0) << 8) | (bytes[3] ?? 0) };
+  const address = bytes[0] === domains.IPv6 ? bytes.subarray(8, 24) : bytes.subarray(4, 8);
+  return { address: withoutMapping(formatIpBytes(address)), port: ((bytes[2] ?? 0) << 8) | (bytes[3] ?? 0) };
 }
 
 function localAddress(fd: number): { readonly address: string; readonly port: number } {
-  const address = new Uint8Array(16);
-  check(libc.getsockname(fd, ptr(address), ptr(Uint32Array.of(16))), "getsockname");
+  const address = new Uint8Array(addressBytes);
+  check(libc.getsockname(fd, ptr(address), ptr(Uint32Array.of(addressBytes))), "getsockname");
   return parseSocketAddress(address);
 }
 
@@ -315,9 +321,14 @@ export function connectMachines(
     [there, "eth0", on.machineAddress],
   ] as const) {
     const interfaceIndex = socket.link(name)?.index ?? 0;
-    socket.addAddress({ interfaceIndex, address: `${address}/32` });
     socket.setUp(interfaceIndex);
+    socket.addAddress({ interfaceIndex, address: hostCidr(address) });
     socket.setRoute({ destination: on.subnet, interfaceIndex });
+  }
+  if (familyOf(on.subnet) === "IPv6") {
+    // A router asks for neighbours only from its link-local address, which is on trial for a second or two.
+    here.setNeighbour({ interfaceIndex: here.link("uplink")!.index, address: on.machineAddress, mac: mac(2) });
+    there.setNeighbour({ interfaceIndex: there.link("eth0")!.index, address: on.nodeAddress, mac: mac(1) });
   }
   // This query also makes the kernel start to send.
   if (!here.link("uplink")?.running || !there.link("eth0")?.running) throw new Error("the uplink does not run");

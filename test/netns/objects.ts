@@ -1,4 +1,5 @@
 /** Creates Services and EndpointSlices with one line each. */
+import { familyOf } from "../../src/lib/base/index.ts";
 import type { Service, ServicePort, ServiceSpec } from "../../src/api/types/core.v1.ts";
 import type { EndpointConditions, EndpointHints, EndpointSlice } from "../../src/api/types/discovery.v1.ts";
 
@@ -39,6 +40,7 @@ export function slice(
   ports: readonly { readonly name?: string; readonly protocol?: "TCP" | "UDP" | "SCTP"; readonly port: number }[],
   options: { readonly suffix?: string; readonly addressType?: string } = {},
 ): EndpointSlice {
+  const [first = ""] = endpoints;
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
@@ -48,7 +50,7 @@ export function slice(
       uid: `uid-${serviceName}-${options.suffix ?? "1"}`,
       labels: { "kubernetes.io/service-name": serviceName },
     },
-    addressType: options.addressType ?? "IPv4",
+    addressType: options.addressType ?? familyOf(typeof first === "string" ? first : first.address),
     endpoints: endpoints.map((endpoint) => {
       const { address, conditions, nodeName, hostname, hints } =
         typeof endpoint === "string" ? ({ address: endpoint } as TestEndpoint) : endpoint;

@@ -1,5 +1,5 @@
 /** Creates the objects that every cluster has. Idempotent: runs at each start of each API server. */
-import { equalJson, cloneJson } from "../../lib/base/index.ts";
+import { cloneJson, equalJson, familyOf, isLoopbackIp } from "../../lib/base/index.ts";
 import {
   bundledDefinitions,
   isReason,
@@ -39,7 +39,6 @@ interface RolesOptions {
 }
 
 const namespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
-const loopback = /^(127\.|::1$)/;
 
 export async function bootstrap(options: BootstrapOptions & RolesOptions): Promise<void> {
   for (const name of namespaces) await ensure(options, "", "namespaces", { metadata: { name } });
@@ -50,7 +49,7 @@ export async function bootstrap(options: BootstrapOptions & RolesOptions): Promi
     ...priorityLevels.map((each) => convergeFlow(options, "prioritylevelconfigurations", each)),
     ...flowSchemas.map((each) => convergeFlow(options, "flowschemas", each)),
   ]);
-  const range: ServiceCIDR = { metadata: { name: "kubernetes" }, spec: { cidrs: [options.serviceCidr] } };
+  const range: ServiceCIDR = { metadata: { name: "kubernetes" }, spec: { cidrs: options.serviceCidr.split(",") } };
   await ensure(options, "networking.k8s.io", "servicecidrs", range);
   await ensure(options, "", "services", kubernetesService(options));
   for (const each of bundledDefinitions) {
@@ -109,15 +108,17 @@ function kubernetesService({ clusterIp, advertise }: BootstrapOptions): Service 
   } as Service;
 }
 
-/** Without loopback addresses, which pods cannot reach. */
-function reachable({ advertise }: BootstrapOptions): readonly string[] {
-  return advertise.addresses.filter((address) => !loopback.test(address)).sort();
+/** Those of the Service's IP family, without loopback addresses, which pods cannot reach. */
+function reachable({ advertise, clusterIp }: BootstrapOptions): readonly string[] {
+  return advertise.addresses
+    .filter((address) => !isLoopbackIp(address) && familyOf(address) === familyOf(clusterIp))
+    .sort();
 }
 
 function kubernetesEndpointSlice(options: BootstrapOptions): EndpointSlice {
   return {
     metadata: { name: "kubernetes", namespace: "default", labels: { "kubernetes.io/service-name": "kubernetes" } },
-    addressType: "IPv4",
+    addressType: familyOf(options.clusterIp),
     endpoints: reachable(options).map((address) => ({ addresses: [address], conditions: { ready: true } })),
     ports: [{ name: "https", protocol: "TCP", port: options.advertise.port }],
   } as EndpointSlice;

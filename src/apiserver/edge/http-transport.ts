@@ -4,7 +4,7 @@
  * Uses `node:https`, since `fetch` cannot send a header such as `X-Remote-Group` several times. Connections are reused
  * for the same address, server name, authorities and client certificate.
  */
-import { isIp } from "../../lib/base/index.ts";
+import { isIp, splitHostPort } from "../../lib/base/index.ts";
 import { Agent as PlainAgent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { Agent, request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
@@ -105,8 +105,8 @@ function lengthOf(body: OutboundRequest["body"]): Readonly<Record<string, string
 }
 
 function placeOf({ address }: OutboundRequest): { readonly host: string; readonly port: number } {
-  const colon = address.lastIndexOf(":");
-  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ""), port: Number(address.slice(colon + 1)) };
+  const { host, port } = splitHostPort(address);
+  return { host, port: Number(port) };
 }
 
 function valuesByName(headers: HeaderList): ReadonlyMap<string, string[]> {

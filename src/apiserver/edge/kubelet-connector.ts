@@ -1,4 +1,5 @@
 /** Connects to kubelets by TLS, with a client certificate. */
+import { joinHostPort } from "../../lib/base/index.ts";
 import { formatHead } from "./listener/request-head.ts";
 import { requestUpgrade } from "./http-upgrade.ts";
 import type { KubeletConnector, KubeletTarget } from "../types.ts";
@@ -30,7 +31,7 @@ export function createKubeletConnector(tls: KubeletConnectorOptions): KubeletCon
 }
 
 function hostOf({ address, port }: KubeletTarget): string {
-  return `${address.includes(":") ? `[${address}]` : address}:${port}`;
+  return joinHostPort(address, port);
 }
 
 function requestHead(target: KubeletTarget, path: string, headers: Headers): string {

@@ -1,4 +1,5 @@
 /** The addresses of a webhook or an extension server, from a URL or the ready endpoints of a Service. Pure. */
+import { joinHostPort } from "../../lib/base/index.ts";
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
 import type { Service } from "../../api/types/core.v1.ts";
 
@@ -89,5 +90,5 @@ function readyAddresses({ ports = [], endpoints = [] }: EndpointSlice, portName:
   return endpoints
     .filter(({ conditions }) => conditions?.ready !== false)
     .flatMap(({ addresses }) => addresses.slice(0, 1))
-    .map((address) => `${address.includes(":") ? `[${address}]` : address}:${port}`);
+    .map((address) => joinHostPort(address, port));
 }

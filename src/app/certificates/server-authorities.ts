@@ -1,7 +1,7 @@
 /** Keeps the authorities of a server like those of its cluster, while they are replaced and after the server was off. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { World } from "../../lib/base/index.ts";
+import { joinHostPort, type World } from "../../lib/base/index.ts";
 import { keyProof, replaceAuthorityFiles, unseal, writeAuthorityFiles } from "../../lib/pki/index.ts";
 import {
   type AuthorityRecord,
@@ -66,7 +66,7 @@ export async function receiveAuthorities(server: ServerIdentity): Promise<boolea
   for (const { name, address, apiPort } of others) {
     try {
       const trusted = readFileSync(join(directory, "ca.crt"), "utf8");
-      const { sealed } = await server.sourceAt(`https://${address}:${apiPort}`).renew(request, trusted);
+      const { sealed } = await server.sourceAt(`https://${joinHostPort(address, apiPort)}`).renew(request, trusted);
       if (sealed === undefined) continue;
       writeAuthorityFiles(directory, JSON.parse(unseal(nodeKey, sealed)) as Record<string, string>);
       world.log.info("received the authorities of the cluster", { from: name });

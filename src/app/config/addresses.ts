@@ -1,52 +1,109 @@
 /** The addresses of a node, for its own clients, for pods and for other nodes. */
+import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import {
+  anyAddress,
+  cidrsOf,
+  familyOf,
+  formatIpBytes,
+  type IpFamily,
+  isLoopbackIp,
+  joinHostPort,
+} from "../../lib/base/index.ts";
 import type { NodeConfig } from "./config.ts";
+import { ConfigError } from "./config-error.ts";
 
 export interface Addresses {
   /** For clients on this machine. */
   readonly server: string;
-  /** For pods. A loopback address only if there is no other one. */
+  /** For pods, in the primary IP family. A loopback address only if there is no other one. */
   readonly advertise: string;
+  /** The InternalIPs of the Node: `advertise`, and in a cluster with two families an address of the second one. */
+  readonly internal: readonly string[];
   /** For other nodes. A loopback address when all nodes are on this machine. */
   readonly node: string;
 }
 
-export function chooseAddresses(config: NodeConfig, podNetworkGateway: string | undefined): Addresses {
-  const everywhere = config.bind === "0.0.0.0";
-  const own = isLoopback(config.bind) || everywhere ? undefined : config.bind;
+/** Of the cluster, the primary one first. */
+export const clusterFamilies = ({ podCidr }: Pick<NodeConfig, "podCidr">): readonly IpFamily[] =>
+  cidrsOf(podCidr).map(({ family }) => family);
+
+/** `gateways`: the node's addresses in its pod network, as far as they are known. */
+export function chooseAddresses(config: NodeConfig, gateways: readonly string[] = []): Addresses {
+  const families = clusterFamilies(config);
   // In a pod, a loopback address is the pod itself. So the address of the pod network on this node is used instead.
-  const advertise =
-    config.advertise ?? own ?? (everywhere ? primaryAddress() : undefined) ?? podNetworkGateway ?? localAddress(config);
-  return { server: localServer(config), advertise, node: nodeAddress(config) };
+  const [first, second] = families.map(
+    (family) => machineAddress(config, family) ?? gateways.find((gateway) => familyOf(gateway) === family),
+  );
+  const advertise = first ?? localAddress(config);
+  const internal = second === undefined ? [advertise] : [advertise, second];
+  return { server: localServer(config), advertise, internal, node: nodeAddress(config, families) };
 }
 
-/** For other nodes. Known before the pod network exists. */
-export function nodeAddress(config: NodeConfig): string {
-  if (config.advertise) return config.advertise;
-  return config.bind === "0.0.0.0" ? (primaryAddress() ?? "127.0.0.1") : config.bind;
+/** For other nodes, in the first of `families` that this machine has. Known before the pod network exists. */
+export function nodeAddress(config: NodeConfig, families: readonly IpFamily[]): string {
+  const given = givenAddresses(config);
+  const foreign = given.find((address) => !families.includes(familyOf(address)));
+  if (foreign !== undefined) {
+    throw new ConfigError(
+      `${foreign} is an ${familyOf(foreign)} address, but the cluster has only ${families[0]}; ` +
+        `correct --bind or --advertise, or make a cluster whose --pod-cidr has both families`,
+    );
+  }
+  const found = families.flatMap((family) => machineAddress(config, family) ?? []);
+  const isListening = (address: string): boolean =>
+    config.bind === undefined || config.bind === anyAddress.IPv6 || familyOf(address) === familyOf(config.bind);
+  return found.find(isListening) ?? localAddress(config);
+}
+
+/** Without `--bind`, all addresses of the cluster's families. A socket for `::` also accepts IPv4. */
+export function bindAddress(config: NodeConfig): string {
+  return config.bind ?? anyAddress[clusterFamilies(config).includes("IPv6") ? "IPv6" : "IPv4"];
 }
 
 /** For clients on this machine. */
 export function localServer(config: NodeConfig): string {
-  return `https://${localAddress(config)}:${config.apiPort}`;
+  return `https://${joinHostPort(localAddress(config), config.apiPort)}`;
 }
 
 export function localAddress(config: NodeConfig): string {
-  return config.bind === "0.0.0.0" ? "127.0.0.1" : config.bind;
+  return singleBind(config) ?? "127.0.0.1";
 }
 
-export function listenAddresses(config: NodeConfig, addresses: Addresses): readonly string[] {
-  return config.bind === "0.0.0.0" ? ["0.0.0.0"] : [...new Set([config.bind, addresses.advertise])];
+export function listenAddresses(config: NodeConfig, { advertise }: Addresses): readonly string[] {
+  const bind = bindAddress(config);
+  const isIncluded = bind === anyAddress.IPv6 || bind === anyAddress[familyOf(advertise)];
+  return isIncluded ? [bind] : [...new Set([bind, advertise])];
 }
 
-export function isLoopback(ip: string): boolean {
-  return ip.startsWith("127.");
+/** Undefined when the node listens on all addresses. */
+const singleBind = ({ bind }: NodeConfig): string | undefined =>
+  bind === undefined || bind === anyAddress[familyOf(bind)] ? undefined : bind;
+
+function givenAddresses(config: NodeConfig): readonly string[] {
+  const bind = singleBind(config);
+  return bind === undefined || isLoopbackIp(bind) ? config.advertise : [...config.advertise, bind];
 }
 
-/** The first IPv4 address of this machine that other machines can reach, if there is one. */
-function primaryAddress(): string | undefined {
-  const addresses = Object.entries(networkInterfaces())
-    .filter(([name]) => !/^(kb|kubun|docker|veth|br-)/.test(name))
-    .flatMap(([, list]) => list ?? []);
-  return addresses.find(({ family, internal }) => family === "IPv4" && !internal)?.address;
+/** The address at which other machines reach this one. Of those that the flags do not give, one beside a given one is preferred. */
+function machineAddress(config: NodeConfig, family: IpFamily): string | undefined {
+  const given = givenAddresses(config);
+  const named = given.find((address) => familyOf(address) === family);
+  if (named !== undefined || isLoopbackIp(config.bind ?? "")) return named;
+  const devices = Object.entries(networkInterfaces())
+    .filter(([name]) => !/^(kb|kub|docker|veth|br-)/.test(name))
+    .map(([, list = []]) => list.filter(({ internal }) => !internal).map(({ address }) => address));
+  const beside = devices.filter((addresses) => addresses.some((address) => given.includes(address)));
+  const unfit = family === "IPv6" ? unfitIpv6Addresses() : [];
+  return [...beside, ...devices].flat().find((address) => familyOf(address) === family && !unfit.includes(address));
+}
+
+/** Link-local ones, and those that do not last: temporary (RFC 8981), duplicate or deprecated. */
+function unfitIpv6Addresses(): readonly string[] {
+  const [path, unfitFlags] = ["/proc/thread-self/net/if_inet6", 0x01 | 0x08 | 0x20];
+  return (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : []).flatMap((line) => {
+    const [address = "", , , scope, flags = ""] = line.split(/\s+/);
+    const isFit = scope === "00" && (Number.parseInt(flags, 16) & unfitFlags) === 0;
+    return isFit ? [] : [formatIpBytes(Uint8Array.fromHex(address))];
+  });
 }

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type NodeSettings, resolveConfig } from "./config.ts";
 import { readConfigFile } from "./config-file.ts";
+import { bindAddress, chooseAddresses } from "./addresses.ts";
 import { ConfigError } from "./config-error.ts";
 import { testFolder } from "../../../test/support/test-folder.ts";
 
@@ -14,7 +15,6 @@ describe("settings", () => {
     expect(config).toMatchObject({
       dataDirectory: "/data",
       nodeName: "node-1",
-      bind: "0.0.0.0",
       apiPort: 6443,
       kubeletPort: 10250,
       runtime: "embedded",
@@ -35,6 +35,28 @@ describe("settings", () => {
     expect(resolveConfig({ serviceCidr: "172.20.7.9/16" }).dnsAddress).toBe("172.20.0.10");
   });
 
+  test("the IP families follow from --pod-cidr", () => {
+    const config = resolveConfig({ podCidr: "FD00:42:0::/56,10.42.0.0/16", token: "t" }, "[2001:db8::1]:7443");
+    expect(config).toMatchObject({
+      ...{ podCidr: "fd00:42::/56,10.42.0.0/16", serviceCidr: "fd00:43::/112,10.43.0.0/16", dnsAddress: "fd00:43::a" },
+      join: { peer: { address: "2001:db8::1", port: 7443 } },
+    });
+    expect([bindAddress(config), bindAddress(resolveConfig({}))]).toEqual(["::", "0.0.0.0"]);
+  });
+
+  test("a node has an address of each family of its cluster, and of no other", () => {
+    const podCidr = "fd00:42::/56,10.42.0.0/16";
+    const gateways = ["fd00:42::1", "10.42.0.1"];
+    expect(chooseAddresses(resolveConfig({ podCidr, advertise: "192.0.2.1,2001:db8::1" }), gateways)).toEqual({
+      ...{ server: "https://127.0.0.1:6443", advertise: "2001:db8::1", node: "2001:db8::1" },
+      internal: ["2001:db8::1", "192.0.2.1"],
+    });
+    expect(chooseAddresses(resolveConfig({ podCidr, bind: "::1" }), gateways)).toEqual({
+      ...{ server: "https://[::1]:6443", advertise: "fd00:42::1", node: "::1", internal: gateways },
+    });
+    expect(() => chooseAddresses(resolveConfig({ advertise: "2001:db8::1" }))).toThrow("the cluster has only IPv4");
+  });
+
   test("parts are left out by a list, with commas or not", () => {
     expect([...resolveConfig({ disable: "proxy,dns" }).disabled]).toEqual(["proxy", "dns"]);
     expect([...resolveConfig({ disable: ["proxy", "dns"] }).disabled]).toEqual(["proxy", "dns"]);
@@ -42,8 +64,13 @@ describe("settings", () => {
 
   const mistakes: readonly (readonly [NodeSettings, string])[] = [
     [{ nodeName: "no_name" }, "is not a DNS name"],
-    [{ bind: "localhost" }, '--bind "localhost" is not an IPv4 address'],
-    [{ bind: "1.2.3.400" }, "is not an IPv4 address"],
+    [{ bind: "localhost" }, '--bind "localhost" is not an IP address'],
+    [{ bind: "1.2.3.400" }, "is not an IP address"],
+    [{ advertise: "2001:db8::1,2001:db8::2" }, "at most one of IPv4 and one of IPv6"],
+    [{ podCidr: "10.42.0.0/16,10.44.0.0/16" }, "at most one of IPv4 and one of IPv6"],
+    [{ podCidr: "fd00::/8" }, "from 48 to 112"],
+    [{ serviceCidr: "fd00:43::/112" }, "--pod-cidr has IPv4, but --service-cidr has IPv6"],
+    [{ dnsAddress: "fd00:43::a" }, "out of reach of pods"],
     [{ apiPort: "70000" }, "from 1 to 65535"],
     [{ maxPods: "1.5" }, "a whole number"],
     [{ podCidr: "10.42.0.0" }, "is not a range such as"],

@@ -1,4 +1,5 @@
 /** The configuration of a node: the values of its flags and of its `--config` file, and what follows from them. */
+import { familyOf } from "../../lib/base/index.ts";
 import {
   parseSchedulerConfiguration,
   type SchedulerConfiguration,
@@ -65,6 +66,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   const values = readValues({ ...(file ? readConfigFile(String(file)) : {}), ...ofCommandLine });
   const { schedulerConfigFile, token, s3Endpoint: endpoint, s3Region: region } = values;
   const datastore = datastoreOf(values);
+  checkFamilies(values);
   if (values.auditPolicyFile !== undefined)
     readConfigurationFile("--audit-policy-file", values.auditPolicyFile, auditPolicyKind);
   // Mistakes are reported before anything is started.
@@ -104,6 +106,18 @@ function readValues(settings: NodeSettings): FlagValues {
 function listOf(value: NodeSettings[string]): readonly string[] {
   const texts = value === undefined ? [] : Array.isArray(value) ? (value as readonly string[]) : [String(value)];
   return texts.flatMap((each) => each.split(",")).filter((each) => each !== "");
+}
+
+function checkFamilies({ podCidr, serviceCidr, dnsAddress }: FlagValues): void {
+  const [ofPods, ofServices] = [podCidr, serviceCidr].map((text) => text.split(",").map(familyOf).join(" and "));
+  if (ofPods !== ofServices) {
+    throw new ConfigError(
+      `--pod-cidr has ${ofPods}, but --service-cidr has ${ofServices}; give both the same families in the same order`,
+    );
+  }
+  if (!ofPods!.includes(familyOf(dnsAddress))) {
+    throw new ConfigError(`--dns-address ${dnsAddress} is out of reach of pods, which have only ${ofPods}`);
+  }
 }
 
 function datastoreOf(values: FlagValues): DatastoreConfig | undefined {

@@ -5,9 +5,8 @@
  */
 import { hostname } from "node:os";
 import { resolve } from "node:path";
-import { ipv4AddressAt, ipv4Cidr } from "../../lib/base/index.ts";
+import { addressAt, cidrsOf, familyOf, isLoopbackIp } from "../../lib/base/index.ts";
 import { accessFlags } from "./access-flags.ts";
-import { isLoopback } from "./addresses.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import { dataPaths, defaultDataDirectory, podLogsOf } from "./paths.ts";
@@ -124,10 +123,13 @@ const addresses = {
   bind: {
     flag: "--bind <address>",
     description: "address to listen on (default: all)",
-    default: () => "0.0.0.0",
-    read: read.ipv4,
+    read: read.ip,
   },
-  advertise: { flag: "--advertise <address>", description: "address at which others reach the node", read: read.ipv4 },
+  advertise: {
+    flag: "--advertise <address>",
+    description: "address at which others reach the node; one of each IP family with a comma",
+    readList: read.ipOfEachFamily,
+  },
   apiPort: { flag: "--api-port <port>", description: "of the API server", default: "6443", read: read.port },
   peerPort: {
     flag: "--peer-port <port>",
@@ -141,18 +143,29 @@ const addresses = {
   etcdListen: {
     flag: "--etcd-listen <address>",
     description: "of the etcd API (default: 127.0.0.1:2379)",
-    default: (textOf) => (isLoopback(textOf("--bind")) ? textOf("--bind") : "127.0.0.1"),
+    default: (textOf) => (isLoopbackIp(textOf("--bind")) ? textOf("--bind") : "127.0.0.1"),
     read: read.hostAndPort(2379),
   },
 } as const satisfies Readonly<Record<string, NodeFlag>>;
 
+const serviceCidrs = { IPv4: "10.43.0.0/16", IPv6: "fd00:43::/112" } as const;
+
 const cluster = {
-  podCidr: { flag: "--pod-cidr <cidr>", description: "addresses of pods", default: "10.42.0.0/16", read: read.cidr },
+  podCidr: {
+    flag: "--pod-cidr <cidr>",
+    description: "addresses of pods: IPv4, IPv6, or both with a comma",
+    default: "10.42.0.0/16",
+    read: read.cidrOfEachFamily([48, 112]),
+  },
   serviceCidr: {
     flag: "--service-cidr <cidr>",
-    description: "addresses of Services",
-    default: "10.43.0.0/16",
-    read: read.cidr,
+    description: `addresses of Services (default: ${serviceCidrs.IPv4}, ${serviceCidrs.IPv6}, as --pod-cidr has families)`,
+    default: (textOf) =>
+      textOf("--pod-cidr")
+        .split(",")
+        .map((range) => serviceCidrs[familyOf(range)])
+        .join(),
+    read: read.cidrOfEachFamily([64, 124]),
   },
   externalIpRanges: {
     flag: "--external-ips <cidrs>",
@@ -168,8 +181,8 @@ const cluster = {
   dnsAddress: {
     flag: "--dns-address <address>",
     description: "of the cluster DNS (default: tenth of --service-cidr)",
-    default: (textOf) => ipv4AddressAt(ipv4Cidr(textOf("--service-cidr")), 10),
-    read: read.ipv4,
+    default: (textOf) => addressAt(cidrsOf(textOf("--service-cidr"))[0]!, 10),
+    read: read.ip,
   },
   clusterDomain: {
     flag: "--cluster-domain <domain>",

@@ -18,7 +18,7 @@ export interface NodeFile {
   readonly server: string;
   /** The folder of container logs. Absent until the first start after a restore. */
   readonly podLogs?: string;
-  /** Addresses of pods on this node. Absent until known, and with the simulated runtime. */
+  /** Addresses of pods on this node, a range of each IP family with a comma. Absent until known, and with the simulated runtime. */
   readonly nodePodCidr?: string;
   readonly cluster: NodeFileCluster;
   /** Endpoints of an external etcd. Absent: the store is embedded. */

@@ -5,7 +5,15 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Taint } from "../../api/types/core.v1.ts";
-import { type Cidr, isIpv4, parseCidr, parseDuration } from "../../lib/base/index.ts";
+import {
+  canonicalIp,
+  type Cidr,
+  familyOf,
+  isIp,
+  parseCidr,
+  parseDuration,
+  splitHostPort,
+} from "../../lib/base/index.ts";
 import { ConfigError } from "./config-error.ts";
 
 type Read<T> = (text: string, flag: string) => T;
@@ -48,28 +56,49 @@ export const dnsName: Read<string> = (value, flag) => {
   throw new ConfigError(`${flag} ${JSON.stringify(name)} is not a DNS name (a-z, 0-9, '-' and '.')`);
 };
 
-export const ipv4: Read<string> = (value, flag) => {
-  if (isIpv4(value)) return value;
-  throw new ConfigError(`${flag} ${JSON.stringify(value)} is not an IPv4 address`);
+/** In its canonical form. */
+export const ip: Read<string> = (value, flag) => {
+  const address = canonicalIp(value);
+  if (address !== undefined) return address;
+  throw new ConfigError(`${flag} ${JSON.stringify(value)} is not an IP address`);
 };
+
+export const ipOfEachFamily: ReadList<readonly string[]> = (texts, flag) =>
+  oneOfEachFamily(
+    texts.map((text) => ip(text, flag)),
+    flag,
+  );
+
+function oneOfEachFamily(texts: readonly string[], flag: string): readonly string[] {
+  if (new Set(texts.map(familyOf)).size === texts.length) return texts;
+  throw new ConfigError(`${flag} ${texts.join()}: at most one of IPv4 and one of IPv6 is possible`);
+}
 
 export function hostAndPort(defaultPort: number): Read<{ readonly address: string; readonly port: number }> {
   return (value, flag) => {
-    const [host = "", portText = String(defaultPort), ...more] = value.split(":");
-    if (more.length === 0) return { address: ipv4(host, flag), port: port(portText, flag) };
-    throw new ConfigError(`${flag} ${JSON.stringify(value)} is not an address such as 127.0.0.1:2379`);
+    const { host, port: portText = String(defaultPort) } = splitHostPort(value);
+    if (isIp(host)) return { address: ip(host, flag), port: port(portText, flag) };
+    const examples = `192.0.2.1:${defaultPort} or [2001:db8::1]:${defaultPort}`;
+    throw new ConfigError(`${flag} ${JSON.stringify(value)} is not an IP address such as ${examples}`);
   };
 }
 
-export const cidr: Read<string> = (value, flag) => {
-  const [base = "", bits, ...more] = value.split("/");
-  if (bits === undefined || more.length > 0) {
-    throw new ConfigError(`${flag} ${JSON.stringify(value)} is not a range such as 10.42.0.0/16`);
-  }
-  ipv4(base, flag);
-  integer(8, 30)(bits, `${flag} ${base}/`);
-  return value;
-};
+/** A range, or one of each IP family with a comma. `ipv6Prefixes`: the shortest and the longest prefix of an IPv6 range. */
+export function cidrOfEachFamily(ipv6Prefixes: readonly [number, number]): Read<string> {
+  const prefixes = { IPv4: [8, 30], IPv6: ipv6Prefixes } as const;
+  return (value, flag) => {
+    const ranges = value.split(",").map((text) => {
+      const [base = "", bits, ...more] = text.split("/");
+      if (bits === undefined || more.length > 0) {
+        throw new ConfigError(`${flag} ${JSON.stringify(text)} is not a range such as 10.42.0.0/16 or fd00:42::/56`);
+      }
+      const address = ip(base, flag);
+      const [min, max] = prefixes[familyOf(address)];
+      return `${address}/${integer(min, max)(bits, `${flag} ${base}/`)}`;
+    });
+    return oneOfEachFamily(ranges, flag).join();
+  };
+}
 
 /** Of IPv4 or IPv6. */
 export function cidrs(texts: readonly string[], flag: string): readonly Cidr[] {

@@ -1,10 +1,10 @@
 /** The certificates of a server, with all names and addresses under which clients reach it. */
-import { ipv4AddressAt, ipv4Cidr } from "../../lib/base/index.ts";
+import { addressAt, cidrsOf } from "../../lib/base/index.ts";
 import { type ClusterPki, loadOrCreateClusterPki } from "../../lib/pki/index.ts";
 import type { NodeRecord } from "../../store/cluster/index.ts";
 import { peerCertificate } from "../../store/member/index.ts";
 import type { StartContext } from "../node.ts";
-import type { Addresses } from "./addresses.ts";
+import { type Addresses, clusterFamilies, localAddress } from "./addresses.ts";
 
 /** Certificates are checked so often while a node runs, also because its clock can be changed. */
 export const renewalPeriodMs = 60_000;
@@ -30,10 +30,11 @@ export function loadPki(
       ]),
       ipAddresses: unique([
         "127.0.0.1",
-        ipv4AddressAt(ipv4Cidr(config.serviceCidr), 1),
-        addresses.advertise,
+        addressAt(cidrsOf(config.serviceCidr)[0]!, 1),
+        ...addresses.internal,
         addresses.node,
-        ...(config.bind === "0.0.0.0" ? [] : [config.bind]),
+        localAddress(config),
+        ...(clusterFamilies(config).includes("IPv6") ? ["::1"] : []),
         ...nodes.flatMap(({ address, endpoint }) => [address, endpoint]),
       ]),
     },

@@ -2,7 +2,7 @@
 import { ApiError, badRequest } from "../../api/index.ts";
 import type { Client } from "../../api/client/index.ts";
 import type { ExtensionRequest } from "../../apiserver/index.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { IpFamily, World } from "../../lib/base/index.ts";
 import type { ClusterPki } from "../../lib/pki/index.ts";
 import { PackedFormat } from "../../lib/pack/index.ts";
 import {
@@ -22,6 +22,7 @@ export interface ClusterContext {
   readonly storage: Storage;
   readonly member: Member | undefined;
   readonly join: JoinService;
+  readonly families: readonly IpFamily[];
   /** Its fields change when certificates are renewed. */
   readonly pki: ClusterPki;
   readonly serverFiles: () => Promotion["files"];

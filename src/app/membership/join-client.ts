@@ -1,5 +1,5 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the settings of the cluster. */
-import { isIpv4 } from "../../lib/base/index.ts";
+import { joinHostPort } from "../../lib/base/index.ts";
 import { fingerprintOf, splitPem } from "../../lib/pki/index.ts";
 import {
   clusterPaths,
@@ -37,15 +37,16 @@ export async function joinCluster(
   if (token === undefined) {
     throw new ConfigError('--token is not a join token; print one with "agent token create" on a node of the cluster');
   }
-  const url = `https://${peer.address}:${peer.port}`;
-  const ca = trustedBy(token.caHash, await fetchAuthorities(url));
+  const url = `https://${joinHostPort(peer.address, peer.port)}`;
+  const known = await fetchAuthorities(url);
+  const ca = trustedBy(token.caHash, known);
   if (ca === "") {
     throw new ConfigError(
       `${url} belongs to another cluster than the token; check the address, or ask for a new token`,
     );
   }
   const zone = config.labels["topology.kubernetes.io/zone"] ?? "";
-  const address = nodeAddress(config);
+  const address = nodeAddress(config, known.ipFamilies ?? ["IPv4"]);
   const request = {
     token: { id: token.id, secret: token.secret },
     version: kubernetesVersion,
@@ -56,7 +57,7 @@ export async function joinCluster(
       address,
       apiPort: config.apiPort,
       zone,
-      peerAddress: `${address}:${config.peerPort}`,
+      peerAddress: joinHostPort(address, config.peerPort),
     },
     keys,
   };
@@ -115,8 +116,7 @@ async function send(url: string, path: string, init: Init): Promise<Response> {
         await Bun.sleep(tries * retryMs);
         continue;
       }
-      const host = new URL(url).hostname;
-      const hint = isIpv4(host) ? "is it up, and is the port open?" : "use its IPv4 address";
+      const hint = "is it up, and is the port open?";
       throw new ConfigError(`${url} cannot be reached (${(error as Error).message}); ${hint}`, { cause: error });
     }
   }

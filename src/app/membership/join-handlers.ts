@@ -24,7 +24,7 @@ import {
 } from "./cluster-call.ts";
 import { isNameOfApi } from "./kubelet-names.ts";
 
-export async function sendAuthority({ pki, request, storage }: ClusterCall): Promise<Response> {
+export async function sendAuthority({ pki, request, storage, families }: ClusterCall): Promise<Response> {
   if (request.url.searchParams.get("format") !== "json") {
     return new Response(pki.ca.trusted, { headers: { "content-type": "application/x-pem-file" } });
   }
@@ -33,6 +33,7 @@ export async function sendAuthority({ pki, request, storage }: ClusterCall): Pro
   return Response.json({
     authorities: { ca: known(pki.ca), "kubelet-client-ca": known(pki.kubeletCa) },
     successions: records.find(({ name }) => name === "ca")?.successions ?? [],
+    ipFamilies: families,
   } satisfies PublicAuthorities);
 }
 

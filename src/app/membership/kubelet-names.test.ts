@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
-import { ipv4Cidr } from "../../lib/base/index.ts";
+import { cidrsOf } from "../../lib/base/index.ts";
 import type { NodeRecord } from "../../store/cluster/index.ts";
 import { createAuthority, issueCertificate } from "../../lib/pki/index.ts";
 import { isNameOfApi, refuseNamesOfApi, servingNames } from "./kubelet-names.ts";
+
+const serviceCidrs = cidrsOf("10.43.0.0/16,fd00:43::/112");
 
 test("no node has a name of the API server", () => {
   const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"];
@@ -13,11 +15,21 @@ test("no node has a name of the API server", () => {
 
 test("a certificate has the node's own address only", () => {
   const server = { name: "m1", address: "10.0.0.1", endpoint: "10.0.1.1" } as NodeRecord;
-  const cluster = { nodes: [server], serviceCidr: ipv4Cidr("10.43.0.0/16") };
+  const cluster = { nodes: [server], serviceCidrs };
   const addressesOf = (address: string, name = "w1") => servingNames({ name, address }, cluster).ipAddresses;
   expect(addressesOf("10.0.0.9")).toEqual(["10.0.0.9"]);
+  expect(addressesOf("2001:db8::9")).toEqual(["2001:db8::9"]);
   expect(addressesOf("10.0.0.1", "m1")).toEqual(["10.0.0.1"]);
-  for (const foreign of ["10.0.0.1", "10.0.1.1", "10.43.0.1", "example.com", ""]) {
+  for (const foreign of [
+    "10.0.0.1",
+    "10.0.1.1",
+    "10.43.0.1",
+    "FD00:43:0::1",
+    "::ffff:a2b:1",
+    "::ffff:10.0.0.1",
+    "example.com",
+    "",
+  ]) {
     expect([foreign, addressesOf(foreign)]).toEqual([foreign, []]);
   }
 });
@@ -28,7 +40,7 @@ test("a certificate by request is refused for a name or an address of the API se
   const check = async (names: { readonly dnsNames?: string[]; readonly ipAddresses?: string[] }) => {
     const request = { commonName: "system:node:w1", usages: ["server"] as const, ...names, ...validity };
     const { certificate } = await issueCertificate(authority, request);
-    return refuseNamesOfApi(certificate, ipv4Cidr("10.43.0.0/16")) === certificate;
+    return refuseNamesOfApi(certificate, serviceCidrs) === certificate;
   };
   expect(await check({ dnsNames: ["w1"], ipAddresses: ["10.0.0.9", "fd00::1"] })).toBe(true);
   await expect(check({ dnsNames: ["w1", "kubernetes.default.svc"] })).rejects.toThrow("cannot serve as kubernetes");

@@ -4,19 +4,22 @@
  * reach an API server.
  */
 import { X509Certificate } from "node:crypto";
-import { ipv4CidrContains, type Ipv4Cidr, parseIpv4 } from "../../lib/base/index.ts";
+import { canonicalIp, type Cidr, cidrHas, isIp, withoutMapping } from "../../lib/base/index.ts";
 import type { NodeRecord } from "../../store/cluster/index.ts";
 
 /** A node cannot have such a name. */
 export const isNameOfApi = (name: string): boolean =>
   /^(localhost|kubernetes(\.default)?)$/.test(name) || /(^|\.)svc(\.|$)/.test(name);
 
+/** Clients take `::ffff:10.43.0.1` for 10.43.0.1. */
+const isOfService = (address: string, serviceCidrs: readonly Cidr[]): boolean =>
+  serviceCidrs.some((range) => cidrHas(range, withoutMapping(canonicalIp(address) ?? "")));
+
 /** For certificates by CertificateSigningRequest. Returns the certificate, or throws. */
-export function refuseNamesOfApi(certificate: string, serviceCidr: Ipv4Cidr): string {
+export function refuseNamesOfApi(certificate: string, serviceCidrs: readonly Cidr[]): string {
   for (const name of new X509Certificate(certificate).subjectAltName?.split(", ") ?? []) {
     const value = name.slice(name.indexOf(":") + 1);
-    const address = parseIpv4(value);
-    if (address === undefined ? isNameOfApi(value) : ipv4CidrContains(serviceCidr, address)) {
+    if (isNameOfApi(value) || isOfService(value, serviceCidrs)) {
       throw new Error(`a kubelet cannot serve as ${value}, where pods find the API server and Services`);
     }
   }
@@ -31,12 +34,12 @@ export interface ServingNames {
 /** Without the address of a Service or of another node. API servers check the name only, so such a worker works. */
 export function servingNames(
   { name, address }: Pick<NodeRecord, "name" | "address">,
-  { nodes, serviceCidr }: { readonly nodes: readonly NodeRecord[]; readonly serviceCidr: Ipv4Cidr },
+  { nodes, serviceCidrs }: { readonly nodes: readonly NodeRecord[]; readonly serviceCidrs: readonly Cidr[] },
 ): ServingNames {
-  const number = parseIpv4(address);
+  const spelled = (text: string): string => withoutMapping(canonicalIp(text) ?? "");
   const isForeign =
-    number === undefined ||
-    ipv4CidrContains(serviceCidr, number) ||
-    nodes.some((node) => node.name !== name && [node.address, node.endpoint].includes(address));
+    !isIp(address) ||
+    isOfService(address, serviceCidrs) ||
+    nodes.some((node) => node.name !== name && [node.address, node.endpoint].map(spelled).includes(spelled(address)));
   return { dnsNames: [name], ipAddresses: isForeign ? [] : [address] };
 }

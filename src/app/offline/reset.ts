@@ -7,7 +7,8 @@ import { unmountTree } from "../../lib/linux/edge/index.ts";
 import { destroyDns } from "../../node/dns/edge/index.ts";
 import { destroyPodLogs } from "../../node/kubelet/edge/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
-import { createDataplane } from "../../node/proxy/edge/index.ts";
+import { createDataplanes } from "../../node/proxy/edge/index.ts";
+import { clusterFamilies } from "../config/addresses.ts";
 import { resolveConfig, type RuntimeName } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isWorkerKey } from "../membership/worker-certificates.ts";
@@ -106,10 +107,10 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
     const ownCidr = node.nodePodCidr ?? firstNodeCidr(podCidr);
     await createNetwork({ world, config, paths, podCidr: ownCidr }).destroy();
     await destroyDns({ address: dnsAddress });
-    new NftPolicyTable({ family: "IPv4", dnsAddress: undefined }).destroy();
+    for (const family of clusterFamilies(config)) new NftPolicyTable({ family, dnsAddress: undefined }).destroy();
   }
-  const dataplane = await createDataplane({ world, mode: "auto", clusterCidr: podCidr, serviceCidr });
-  await dataplane.destroy();
+  const dataplanes = await createDataplanes({ world, mode: "auto", clusterCidr: podCidr, serviceCidr });
+  for (const dataplane of dataplanes) await dataplane.destroy();
 }
 
 async function destroyContainers(runtime: RuntimeName, paths: DataPaths): Promise<void> {

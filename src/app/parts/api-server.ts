@@ -8,13 +8,13 @@ import {
   listen,
 } from "../../apiserver/index.ts";
 import { controllerPermissions } from "../../control/controllers/index.ts";
-import { followClockSteps, ipv4Cidr, LoopLag, repeat } from "../../lib/base/index.ts";
+import { cidrsOf, followClockSteps, joinHostPort, LoopLag, repeat } from "../../lib/base/index.ts";
 import { JoinService, readNodes } from "../../store/cluster/index.ts";
 import { serviceAccountIssuer } from "../config/access-config.ts";
 import { readCertificateList } from "../certificates/certificate-list.ts";
 import { apiServerTls, frontProxyTls, kubeletClientTls, serviceAccountKeys } from "../certificates/live-options.ts";
 import { renewCertificates } from "../certificates/renewal.ts";
-import { listenAddresses } from "../config/addresses.ts";
+import { clusterFamilies, listenAddresses } from "../config/addresses.ts";
 import { formatKubeconfig, type OtherServer, writeKubeconfig } from "../config/kubeconfig.ts";
 import { renewalPeriodMs } from "../config/server-certificates.ts";
 import { administrator, localClient, nodeState } from "../identities.ts";
@@ -39,7 +39,7 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
   const holder: { apiServer?: ApiServer } = {};
   const signFiles = async (record: Parameters<typeof workerFiles>[0]) => {
     const nodes = await readNodes(store.storage);
-    const names = servingNames(record, { nodes, serviceCidr: ipv4Cidr(config.serviceCidr) });
+    const names = servingNames(record, { nodes, serviceCidrs: cidrsOf(config.serviceCidr) });
     return workerFiles(record, pki, { nowMs: world.clock.now(), names });
   };
   const filesOfServers = () => serverFiles(pki, paths);
@@ -60,6 +60,7 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
     storage: store.storage,
     member: store.member,
     join,
+    families: clusterFamilies(config),
     pki,
     serverFiles: filesOfServers,
     workerFiles: signFiles,
@@ -127,7 +128,7 @@ export async function listenForClients(context: ServerContext): Promise<NodeReco
       context.setServers(others.map(({ name, address, apiPort }) => ({ name, address, port: apiPort })));
       writeAdminKubeconfig(
         context,
-        others.map(({ name, address, apiPort }) => ({ name, server: `https://${address}:${apiPort}` })),
+        others.map(({ name, address, apiPort }) => ({ name, server: `https://${joinHostPort(address, apiPort)}` })),
       );
     },
   });

@@ -1,5 +1,5 @@
 /** Offers the store of this server to etcd's tools, such as `etcdctl`. */
-import type { World } from "../../lib/base/index.ts";
+import { joinHostPort, type World } from "../../lib/base/index.ts";
 import { serveEtcd, type EtcdMember, type EtcdServer, type EtcdStatus } from "../../store/etcd/index.ts";
 import type { NodeRecord } from "../../store/cluster/index.ts";
 import type { Member } from "../../store/member/index.ts";
@@ -50,7 +50,8 @@ function etcdStatus(
   const members = [...new Set([...voters, ...configuration.learners])].map((id): EtcdMember => {
     const peer = configuration.addresses?.[id];
     const record = nodes.find(({ memberId: other }) => other === id);
-    const clientAddress = id === memberId ? `${own.listen.address}:${own.listen.port}` : (record?.etcdAddress ?? "");
+    const clientAddress =
+      id === memberId ? joinHostPort(own.listen.address, own.listen.port) : (record?.etcdAddress ?? "");
     return {
       id: BigInt(id),
       name: id === memberId ? own.nodeName : (record?.name ?? id.toString(16)),

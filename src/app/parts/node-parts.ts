@@ -51,12 +51,12 @@ export class NodeParts {
     if (!disabled.has("ingress") && config.runtime !== "simulated") this.#ingresses = new Ingresses(start);
   }
 
-  /** Prepares the machine for pods. Resolves with the node's address for its pods, if it has one. */
-  async prepare(podCidr: string): Promise<string | undefined> {
+  /** Prepares the machine for pods. Resolves with the node's addresses for its pods, if it has any. */
+  async prepare(podCidr: string): Promise<readonly string[] | undefined> {
     const { config, paths, setPodCidr } = this.#start;
     const prepared = await this.#kubelet?.setUp("prepare", { config, paths, podCidr });
-    if (prepared?.gateway !== undefined) setPodCidr(podCidr);
-    return prepared?.gateway;
+    if (prepared?.gateways !== undefined) setPodCidr(podCidr);
+    return prepared?.gateways;
   }
 
   async start({ api, client, ...setup }: NodePartsSetup): Promise<void> {
@@ -114,7 +114,7 @@ export class NodeParts {
   }
 }
 
-/** Creates the Node object, and waits until it has a range of pod addresses. */
+/** Creates the Node object, and waits until it has its ranges of pod addresses. Resolves with them, joined by a comma. */
 export async function requestPodCidr(
   world: World,
   client: Client,
@@ -125,7 +125,7 @@ export async function requestPodCidr(
   const fresh: Node = { metadata: { name: nodeName, labels }, spec: { taints: [...taints, notReady] } };
   for (;;) {
     const node = await findOrCreateNode(client, fresh);
-    if (node.spec?.podCIDR) return node.spec.podCIDR;
+    if (node.spec?.podCIDR) return node.spec.podCIDRs?.join() ?? node.spec.podCIDR;
     await sleep(world.clock, podCidrPollMs);
   }
 }

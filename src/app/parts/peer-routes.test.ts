@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Node } from "../../api/types/core.v1.ts";
 import { createFakeWorld } from "../../lib/base/fake-world.ts";
 import type { InformerChange } from "../../api/client/index.ts";
-import type { PeerNode } from "../../node/network/edge/index.ts";
+import type { PeerNode } from "../../node/network/index.ts";
 import { PeerRoutes, peersOf } from "./peer-routes.ts";
 
 const node = (name: string, podCIDR?: string, address?: string): Node => ({
@@ -24,6 +24,29 @@ test("others with a range and an address that others reach", () => {
     { podCidr: "10.42.1.0/24", address: "10.0.0.2" },
     { podCidr: "10.42.2.0/24", address: "10.0.0.3" },
   ]);
+});
+
+test("each range is reached in its own IP family, or in the one that both machines have", () => {
+  const dual = (name: string, number: number, ...addresses: readonly string[]): Node => ({
+    metadata: { name },
+    spec: { podCIDRs: [`10.42.${number}.0/24`, `fd00:42:0:${number}::/64`] },
+    status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) },
+  });
+  // The machine c has no IPv6 address, and names that of its pod network.
+  const nodes = [
+    dual("a", 1, "10.0.0.1", "2001:db8::1"),
+    dual("b", 2, "10.0.0.2", "2001:DB8::2"),
+    dual("c", 3, "10.0.0.3", "fd00:42:0:3::1"),
+  ];
+  const waysFrom = (own: string) =>
+    peersOf(nodes, own).map(({ podCidr, address, source = "any" }) => `${podCidr} at ${address} from ${source}`);
+  expect(waysFrom("a")).toEqual([
+    "10.42.2.0/24 at 10.0.0.2 from any",
+    "10.42.3.0/24 at 10.0.0.3 from any",
+    "fd00:42:0:2::/64 at 2001:db8::2 from 2001:db8::1",
+    "fd00:42:0:3::/64 at 10.0.0.3 from any",
+  ]);
+  expect(waysFrom("c")).toContain("fd00:42:0:1::/64 at 10.0.0.1 from any");
 });
 
 test("are set when something has changed, and now and then, since others may take them away", async () => {

@@ -1,9 +1,10 @@
 /** Keeps routes to the pods of other nodes, from the addresses in their Node objects. */
+import { nodeAddressOf } from "../../api/index.ts";
 import type { Node } from "../../api/types/core.v1.ts";
-import type { Cancel, World } from "../../lib/base/index.ts";
+import { type Cancel, cidrHas, cidrOf, familyOf, ipFamilies, isLoopbackIp, type World } from "../../lib/base/index.ts";
 import type { Informer } from "../../api/client/index.ts";
-import type { NodePodNetwork, PeerNode } from "../../node/network/edge/index.ts";
-import { isLoopback } from "../config/addresses.ts";
+import type { NodePodNetwork } from "../../node/network/edge/index.ts";
+import type { PeerNode } from "../../node/network/index.ts";
 
 export interface PeerRoutesOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -63,13 +64,35 @@ export class PeerRoutes {
   }
 }
 
-/** In order of ranges. Nodes with a loopback address are on this machine and need no route. */
+/**
+ * In order of ranges. The way to a range uses its own IP family if both machines have an address of that family, and else
+ * the other one. Nodes with a loopback address are on this machine and need no route.
+ */
 export function peersOf(nodes: Iterable<Node>, own: string): readonly PeerNode[] {
-  const peers: PeerNode[] = [];
-  for (const { metadata, spec, status } of nodes) {
-    const address = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
-    if (metadata.name === own || !spec?.podCIDR || !address || isLoopback(address)) continue;
-    peers.push({ podCidr: spec.podCIDR, address });
-  }
+  const { self: [self] = [], others = [] } = Object.groupBy(nodes, ({ metadata }) =>
+    metadata.name === own ? "self" : "others",
+  );
+  const sources = self === undefined ? [] : machineAddresses(self);
+  const peers = others.flatMap((node) => {
+    const ways = machineAddresses(node).flatMap((address) => {
+      const source = sources.find((each) => familyOf(each) === familyOf(address));
+      // A machine has several IPv6 addresses as a rule, and the kernel prefers a temporary one.
+      if (source !== undefined) return [familyOf(source) === "IPv6" ? { address, source } : { address }];
+      return sources.length === 0 ? [{ address }] : [];
+    });
+    const [firstPodCidr] = podCidrsOf(node);
+    return podCidrsOf(node).flatMap((podCidr): PeerNode[] => {
+      const way = ways.find(({ address }) => familyOf(address) === familyOf(podCidr)) ?? ways[0];
+      return way ? [{ podCidr, ...(podCidr === firstPodCidr ? {} : { firstPodCidr: firstPodCidr! }), ...way }] : [];
+    });
+  });
   return peers.sort((left, right) => (left.podCidr < right.podCidr ? -1 : 1));
 }
+
+const podCidrsOf = ({ spec }: Node): readonly string[] => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
+
+/** A machine without an address of a family names that of its pod network, to which no route leads yet. */
+const machineAddresses = (node: Node): readonly string[] =>
+  ipFamilies
+    .flatMap((family) => nodeAddressOf(node, "InternalIP", family) ?? [])
+    .filter((address) => !isLoopbackIp(address) && !podCidrsOf(node).some((range) => cidrHas(cidrOf(range), address)));

@@ -1,5 +1,6 @@
 /** The container runtime of a node and, where the runtime needs one, the pod network. */
-import type { World } from "../../lib/base/index.ts";
+import { cidrsOf, formatCidr, type World } from "../../lib/base/index.ts";
+import { nodePrefixLength } from "../../api/index.ts";
 import { createPodNetwork, type NodePodNetwork } from "../../node/network/edge/index.ts";
 import type { Runtime } from "../../node/runtime/index.ts";
 import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
@@ -64,10 +65,11 @@ export function createNetwork({ world, config, paths, podCidr }: NodeRuntimeOpti
   });
 }
 
-/** The range that the IPAM controller gives the founding node: the first /24 of the cluster's. */
+/** The ranges that the IPAM controller gives the founding node: the first part of each range of the cluster. */
 export function firstNodeCidr(clusterCidr: string): string {
-  const [base = "", bits = ""] = clusterCidr.split("/");
-  return `${base}/${Math.max(24, Number(bits))}`;
+  return cidrsOf(clusterCidr)
+    .map((range) => formatCidr({ ...range, prefixLength: nodePrefixLength(range) }))
+    .join();
 }
 
 /** The command that starts this program: the compiled binary, or Bun with the entry file. */

@@ -8,6 +8,7 @@ import { createEtcdStorage } from "../../store/etcd/index.ts";
 import { createFileDisk, type Member, openMember, startConsensusThread } from "../../store/member/index.ts";
 import type { ClusterPki } from "../../lib/pki/index.ts";
 import type { Storage } from "../../store/mvcc/index.ts";
+import { bindAddress } from "../config/addresses.ts";
 import type { DatastoreConfig, NodeConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { NodeFile } from "../config/node-file.ts";
@@ -54,7 +55,7 @@ async function openEmbedded({ world, config, paths, node, pki, onRemoved }: Node
     peers: {
       clusterId,
       memberId,
-      listen: { hostname: config.bind, port: config.peerPort },
+      listen: { hostname: bindAddress(config), port: config.peerPort },
       tls: peerTls(pki),
     },
   });

@@ -14,7 +14,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { joinHostPort } from "../../lib/base/index.ts";
 import { createFileDisk, DiskError } from "../../store/member/index.ts";
+import { bindAddress } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { checkNodeFile, readNodeFile } from "../config/node-file.ts";
@@ -44,17 +46,16 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     const existing = readNodeFile(paths.node);
     if (existing) checkNodeFile(paths.node, existing, config);
     await refuseSecondAgent(paths);
-    const addresses = config.bind === "0.0.0.0" ? ["0.0.0.0"] : [config.bind];
-    for (const address of addresses) {
-      checkPort({ address, port: config.apiPort, flag: "--api-port", needs: "the API server" });
-    }
+    const bind = bindAddress(config);
+    checkPort({ address: bind, port: config.apiPort, flag: "--api-port", needs: "the API server" });
     if (!config.disabled.has("kubelet")) {
       // With a loopback `--bind`, the kubelet will listen on an address of the pod network, which may not exist yet.
-      const address = config.advertise ?? config.bind;
-      checkPort({ address, port: config.kubeletPort, flag: "--kubelet-port", needs: "the kubelet" });
+      for (const address of config.advertise.length > 0 ? config.advertise : [bind]) {
+        checkPort({ address, port: config.kubeletPort, flag: "--kubelet-port", needs: "the kubelet" });
+      }
     }
     if (config.datastore === undefined && config.role !== "worker") {
-      checkPort({ address: config.bind, port: config.peerPort, flag: "--peer-port", needs: "the store's replication" });
+      checkPort({ address: bind, port: config.peerPort, flag: "--peer-port", needs: "the store's replication" });
     }
     if (servesEtcd(config)) {
       checkPort({ ...config.etcdListen, flag: "--etcd-listen", needs: "the etcd API" });
@@ -173,7 +174,7 @@ function checkPort({ address, port, flag, needs }: PortCheck): void {
     Bun.listen({ hostname: address, port, socket: { data() {} } }).stop(true);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const what = `${needs} cannot listen on ${address}:${port}`;
+    const what = `${needs} cannot listen on ${joinHostPort(address, port)}`;
     switch (code) {
       case "EADDRINUSE":
         throw new PreflightError(

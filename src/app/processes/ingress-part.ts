@@ -15,6 +15,7 @@ import {
   MeasuredServices,
 } from "../../node/ingress/index.ts";
 import { TrafficReporter } from "../../node/proxy/index.ts";
+import { bindAddress } from "../config/addresses.ts";
 import { portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
 import { dataPaths } from "../config/paths.ts";
@@ -69,7 +70,7 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
   const tls = { ...(await ownCertificate(world.clock.now())), findChallenge };
   const open = (localPort: number, { port, isSecure }: GatewayPort): HttpServer =>
     listenHttp({
-      ...{ hostname: config.bind, port: localPort, limits },
+      ...{ hostname: bindAddress(config), port: localPort, limits },
       ...(isSecure ? { tls: { ...tls, find: (name: string) => certificates.find(name, localPort) } } : {}),
       onRequest: (peer) => ingress.onRequest({ ...peer, port, localPort }),
     });

@@ -7,7 +7,7 @@ import { createLinuxHost, createLogind, type KubeletServer, serveKubelet } from 
 import { createKubelet, type KubeletOptions } from "../../node/kubelet/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { NetworkPolicies } from "../../node/policy/index.ts";
-import type { Addresses } from "../config/addresses.ts";
+import { type Addresses, clusterFamilies } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/config.ts";
 import type { DataPaths } from "../config/paths.ts";
 import { type ImageCall, type NodeImages, type NodeTls, startImages } from "../parts/images.ts";
@@ -28,8 +28,8 @@ export interface RuntimeSetup {
 }
 
 export interface PreparedRuntime {
-  /** The node's address for its pods. Absent with the simulated runtime. */
-  readonly gateway: string | undefined;
+  /** The node's address for its pods in each IP family. Absent with the simulated runtime. */
+  readonly gateways: readonly string[] | undefined;
 }
 
 export interface KubeletSetup {
@@ -81,7 +81,7 @@ export function kubeletPart(): PartProgram<KubeletMethods> {
         const runtime = await createNodeRuntime({ ...setup, world });
         parts.add("runtime", () => runtime.runtime.close());
         prepared = { ...setup, world, runtime, keepRunning };
-        return { gateway: runtime.network?.gateway };
+        return { gateways: runtime.network?.gateways };
       },
       async start(setup) {
         const network = await startNetwork(isPrepared(), setup, parts);
@@ -128,7 +128,7 @@ async function startKubelet(
     pluginDirectory: paths.plugins,
     logDirectory: config.podLogs,
     addresses: [
-      { type: "InternalIP", address: addresses.advertise },
+      ...addresses.internal.map((address) => ({ type: "InternalIP" as const, address })),
       { type: "Hostname", address: config.nodeName },
     ],
     maxPods: config.maxPods,
@@ -187,11 +187,9 @@ async function startPolicies(
   const running = await keepRunning("network policies", async () => {
     const client = connectToApi(api, "network-policies");
     const events = createEventRecorder({ world, client, component: "network-policies", host: nodeName });
-    const table = new NftPolicyTable({
-      family: "IPv4",
-      dnsAddress: config.disabled.has("dns") ? undefined : config.dnsAddress,
-    });
-    const started = new NetworkPolicies({ world, client, nodeName, nodes, table, events });
+    const dnsAddress = config.disabled.has("dns") ? undefined : config.dnsAddress;
+    const tables = clusterFamilies(config).map((family) => new NftPolicyTable({ family, dnsAddress }));
+    const started = new NetworkPolicies({ world, client, nodeName, nodes, tables, events });
     started.start();
     policies = started;
     return {

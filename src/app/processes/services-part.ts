@@ -2,10 +2,10 @@
 import { createInformerSet, resourceReferences } from "../../api/client/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import type { KeepRunning, Running, World } from "../../lib/base/index.ts";
-import { arpDeviceFor, openArpDevice } from "../../node/announcer/edge/index.ts";
+import { neighbourDeviceFor, openNeighbourDevice } from "../../node/announcer/edge/index.ts";
 import { startAnnouncer } from "../../node/announcer/index.ts";
 import { createDns } from "../../node/dns/edge/index.ts";
-import { createDataplane, HealthCheckPorts } from "../../node/proxy/edge/index.ts";
+import { createDataplanes, HealthCheckPorts } from "../../node/proxy/edge/index.ts";
 import { createProxy } from "../../node/proxy/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
@@ -59,13 +59,13 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
   const start = async (): Promise<Running> => {
     const client = connectToApi(api, "kube-proxy");
     const informers = createInformerSet({ client, world });
-    const dataplane = await createDataplane({
+    const dataplanes = await createDataplanes({
       world,
       mode: config.proxyMode,
       clusterCidr: config.podCidr,
       serviceCidr: config.serviceCidr,
     });
-    name = dataplane.name;
+    name = dataplanes[0]!.name;
     const services = informers.informer(resourceReferences.services);
     const nodes = informers.informer(resourceReferences.nodes);
     const proxy = createProxy({
@@ -73,7 +73,7 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
       services,
       endpointSlices: informers.informer(resourceReferences.endpointSlices),
       nodeName: config.nodeName,
-      dataplane,
+      dataplanes,
       // Without DNS of this node, the address may belong to a Service with another DNS server.
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       healthChecks: new HealthCheckPorts(world.log),
@@ -84,8 +84,8 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
     // Rules come first: whoever learns of the address must be served.
     const announcer = startAnnouncer({
       ...{ world, services, nodes, client, nodeName: config.nodeName },
-      deviceFor: arpDeviceFor,
-      openDevice: openArpDevice,
+      deviceFor: neighbourDeviceFor,
+      openDevice: openNeighbourDevice,
     });
     return {
       async stop() {
@@ -110,7 +110,7 @@ async function startDns({ config, world, api, keepRunning }: PartContext, parts:
       endpointSlices: informers.informer(resourceReferences.endpointSlices),
       address,
       domain,
-      networks: [config.podCidr, config.serviceCidr],
+      networks: [config.podCidr, config.serviceCidr].flatMap((ranges) => ranges.split(",")),
     });
     await dns.start();
     return {

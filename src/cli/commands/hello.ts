@@ -41,7 +41,8 @@ export async function hello(io: Io, options: HelloOptions): Promise<void> {
 
 function serve(port: number, fetch: (request: Request) => Promise<Response>): Bun.Server<undefined> {
   try {
-    return Bun.serve({ port, hostname: "0.0.0.0", idleTimeout: slowMsMax / 1000 + 10, fetch });
+    // Without a host name, the server listens on all addresses of both IP families.
+    return Bun.serve({ port, idleTimeout: slowMsMax / 1000 + 10, fetch });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const reason = code === "EADDRINUSE" ? "another program uses it" : message;

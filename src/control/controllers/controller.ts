@@ -130,7 +130,7 @@ export interface ControllerOptions {
   readonly tokenKeyId?: string;
   /** Absent: no CertificateSigningRequest is signed. */
   readonly certificateSigner?: CertificateSigner;
-  /** IPv4 range that nodes' pod ranges are taken from, e.g. `10.42.0.0/16`. */
+  /** Nodes' pod ranges are taken from it: `10.42.0.0/16`, or one range of each IP family with a comma. */
   readonly clusterCidr: string;
   /** The cluster IP of DNS. Absent: the cluster has no DNS of its own. */
   readonly dnsAddress?: string;
@@ -140,8 +140,6 @@ export interface ControllerOptions {
   readonly ingress?: IngressOptions;
   /** Absent: hosts of Ingresses get no certificates. */
   readonly hostCertificates?: HostCertificateIssuer;
-  /** Prefix length of one node's range; 24 unless given. */
-  readonly nodeCidrMaskSize?: number;
   /**
    * A node without a Lease counts as lost after this time without a heartbeat. A Lease has its own
    * `leaseDurationSeconds`.
@@ -161,7 +159,7 @@ export interface IngressOptions {
 }
 
 export interface LoadBalancerOptions extends ReservedPorts {
-  /** Networks whose addresses no pool can have: by name, their CIDR. */
+  /** Networks whose addresses no pool can have: by name, their CIDRs with commas. */
   readonly networks: ReadonlyMap<string, string>;
 }
 

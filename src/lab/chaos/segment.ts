@@ -3,7 +3,7 @@
  * process, because nothing has a name outside of it.
  */
 import { closeSync, openSync, writeFileSync } from "node:fs";
-import { ipv4Bytes } from "../../lib/base/index.ts";
+import { anyAddress, familyOf, ipBytes, type IpFamily } from "../../lib/base/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "../../lib/linux/edge/index.ts";
 import { nft, NftBatch, NftSocket, RouteSocket } from "../../lib/netlink/index.ts";
 
@@ -16,40 +16,63 @@ export interface Machine {
 }
 
 export interface SegmentMachine extends Machine {
+  /** One for each IP family of the segment. The first one is `address`. */
+  readonly addresses: readonly string[];
+  /** Calls `body`, which must be synchronous, in the network namespace of the machine. */
+  run<T>(body: () => T): T;
   /** Disconnects or connects the machine. */
   setConnected(isConnected: boolean): void;
-  /** Drops all packets from these machines. */
+  /** Drops all IPv4 packets from these machines. */
   setDeaf(to: readonly SegmentMachine[]): void;
 }
 
 const bridge = "kubun-chaos";
 const table = "kubun-chaos";
-const network = "192.168.78";
-const farNetwork = "192.168.79";
+const networks = { near: 78, far: 79 } as const;
+const gatewayNumber = 254;
+const addressOf = (family: IpFamily, network: number, number: number): string =>
+  family === "IPv4" ? `192.168.${network}.${number}` : `2001:db8:${network}::${number}`;
+const withPrefix = (address: string): string => `${address}/${familyOf(address) === "IPv4" ? 24 : 64}`;
 /** The address of the bridge, at which the machines reach this process. */
-export const gatewayAddress = `${network}.254`;
+export const gatewayAddress = addressOf("IPv4", networks.near, gatewayNumber);
 /** The end of the machine's wire at the bridge. */
 const deviceOf = (number: number): string => `chaos${number}`;
 
+interface SegmentOptions {
+  readonly behindRouter?: number;
+  /** Default: IPv4. */
+  readonly families?: readonly IpFamily[];
+}
+
 export class Segment implements Disposable {
   readonly machines: readonly SegmentMachine[];
+  readonly #families: readonly IpFamily[];
   readonly #namespaces: number[] = [];
 
   /**
    * Needs root, and a network namespace that no other program uses. The machine with the number `behindRouter` has a network of its
    * own, and this namespace is its router.
    */
-  constructor(count: number, { behindRouter }: { readonly behindRouter?: number } = {}) {
+  constructor(count: number, { behindRouter, families = ["IPv4"] }: SegmentOptions = {}) {
+    this.#families = families;
     using route = new RouteSocket();
     route.setUp(route.link("lo")!.index);
     route.addDevice({ name: bridge, kind: "bridge" });
     const { index } = route.link(bridge)!;
-    route.addAddress({ interfaceIndex: index, address: `${gatewayAddress}/24` });
     route.setUp(index);
+    this.#addGateways(route, index, networks.near);
     this.machines = Array.from({ length: count }, (_, i) =>
       this.#add(route, i + 1 === behindRouter ? undefined : index, i + 1),
     );
-    if (behindRouter !== undefined) writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
+    if (behindRouter === undefined) return;
+    writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
+    if (families.includes("IPv6")) writeFileSync("/proc/sys/net/ipv6/conf/all/forwarding", "1");
+  }
+
+  #addGateways(route: RouteSocket, interfaceIndex: number, network: number): void {
+    for (const family of this.#families) {
+      route.addAddress({ interfaceIndex, address: withPrefix(addressOf(family, network, gatewayNumber)) });
+    }
   }
 
   [Symbol.dispose](): void {
@@ -71,25 +94,30 @@ export class Segment implements Disposable {
     });
     closeSync(home);
     this.#namespaces.push(fd);
-    const prefix = bridgeIndex === undefined ? farNetwork : network;
-    const [device, address, gateway] = [deviceOf(number), `${prefix}.${number}`, `${prefix}.254`];
+    const network = bridgeIndex === undefined ? networks.far : networks.near;
+    const device = deviceOf(number);
+    const addresses = this.#families.map((family) => addressOf(family, network, number));
     const mac = (end: number): Uint8Array => Uint8Array.of(2, 0x78, 0, 0, end, number);
     route.addVeth({ name: device, mac: mac(0), mtu: 1500, peer: { name: "eth0", mac: mac(1), netnsFd: fd } });
     const { index } = route.link(device)!;
-    if (bridgeIndex === undefined) route.addAddress({ interfaceIndex: index, address: `${gateway}/24` });
+    if (bridgeIndex === undefined) this.#addGateways(route, index, network);
     else route.setLink(index, { master: bridgeIndex });
     route.setUp(index);
     inNetworkNamespace(fd, () => {
       using own = new RouteSocket();
       own.setUp(own.link("lo")!.index);
       const eth = own.link("eth0")!.index;
-      own.addAddress({ interfaceIndex: eth, address: `${address}/24` });
       own.setUp(eth);
-      own.setRoute({ destination: "0.0.0.0/0", gateway });
+      for (const address of addresses) {
+        const family = familyOf(address);
+        own.addAddress({ interfaceIndex: eth, address: withPrefix(address) });
+        own.setRoute({ destination: `${anyAddress[family]}/0`, gateway: addressOf(family, network, gatewayNumber) });
+      }
     });
     return {
-      ...{ number, name: `m${number}`, address },
+      ...{ number, name: `m${number}`, address: addresses[0]!, addresses },
       inside: (command) => ["nsenter", `--net=/proc/${process.pid}/fd/${fd}`, "--", ...command],
+      run: (body) => inNetworkNamespace(fd, body),
       setConnected(isConnected) {
         using socket = new RouteSocket();
         if (isConnected) socket.setUp(index);
@@ -107,8 +135,8 @@ function drop(sources: readonly string[]): void {
     batch.addTable(table).addChain(table, "in", { type: "filter", hook: "input", priority: -300 });
     for (const source of sources) {
       batch.addRule(table, "in", [
-        nft.loadSourceAddress(8),
-        nft.compare(8, "==", ipv4Bytes(source)),
+        nft.loadAddress("IPv4", "source", 8),
+        nft.compare(8, "==", ipBytes(source)),
         nft.verdict({ type: "drop" }),
       ]);
     }

@@ -1,16 +1,20 @@
-import { describe, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import fc from "fast-check";
 import {
+  addressAt,
+  canonicalIp,
   cidrContains,
+  cidrHas,
+  cidrOf,
+  formatCidr,
   formatIp,
-  formatIpv4,
-  ipv4AddressAt,
-  ipv4Cidr,
-  ipv4CidrContains,
+  formatIpBytes,
+  ipBytes,
   isIp,
+  joinHostPort,
   parseCidr,
   parseIp,
-  parseIpv4,
+  splitHostPort,
 } from "./ip.ts";
 
 test("addresses survive printing and parsing", () => {
@@ -38,6 +42,7 @@ test.each([
   "1.2.3.256",
   "01.2.3.4",
   "1.2.3.4.5",
+  "1.2.3.4 ",
   "::1::",
   "1::2::3",
   "g::",
@@ -59,33 +64,25 @@ test("blocks hold their addresses and no others", () => {
     expect(parseCidr(text)).toBeUndefined();
 });
 
-describe("IPv4", () => {
-  test.each([
-    ["10.42.0.1", 0x0a2a0001],
-    ["255.255.255.255", 0xffffffff],
-    ["0.0.0.0", 0],
-    ["1.2.3", undefined],
-    ["1.2.3.256", undefined],
-    ["01.2.3.4", undefined],
-    ["1.2.3.4 ", undefined],
-    ["fd00::1", undefined],
-    ["", undefined],
-  ])("%p", (text, value) => {
-    expect(parseIpv4(text)).toBe(value);
-    if (value !== undefined) expect(formatIpv4(value)).toBe(text);
-  });
+test("bytes stand for the canonical text", () => {
+  const address = fc.oneof(fc.ipV4(), fc.ipV6());
+  fc.assert(fc.property(address, (text) => expect(formatIpBytes(ipBytes(text))).toBe(canonicalIp(text)!)));
+});
 
-  test("CIDRs mask their host bits", () => {
-    const cidr = ipv4Cidr("10.42.7.9/16");
-    expect(cidr).toEqual({ network: 0x0a2a0000, prefixLength: 16, size: 65_536 });
-    expect([0x0a2a0000, 0x0a2affff, 0x0a2b0000, 0x0a290000].map((each) => ipv4CidrContains(cidr, each))).toEqual([
-      true,
-      true,
-      false,
-      false,
-    ]);
-    expect(ipv4AddressAt(cidr, 10)).toBe("10.42.0.10");
-    expect(ipv4Cidr("0.0.0.0/0").size).toBe(2 ** 32);
-    for (const wrong of ["10.42.0.0", "10.42.0.0/33", "x/8"]) expect(() => ipv4Cidr(wrong)).toThrow(wrong);
-  });
+test.each([
+  ["10.42.7.9/16", "10.42.0.0/16", "10.42.0.10", "10.43.0.0"],
+  ["FD00:43::7:9/112", "fd00:43::7:0/112", "fd00:43::7:a", "fd00:43::8:0"],
+])("%s is the network %s", (text, network, tenth, outside) => {
+  const block = cidrOf(text);
+  expect([formatCidr(block), addressAt(block, 10)]).toEqual([network, tenth]);
+  expect([tenth, outside, "x"].map((each) => cidrHas(block, each))).toEqual([true, false, false]);
+});
+
+test("IPv6 addresses have brackets before a port", () => {
+  for (const host of ["192.0.2.1", "2001:db8::1", "example.com"]) {
+    expect(splitHostPort(joinHostPort(host, 80))).toEqual({ host, port: "80" });
+    expect(splitHostPort(host)).toEqual({ host, port: undefined });
+  }
+  expect(joinHostPort("::1", 80)).toBe("[::1]:80");
+  expect(splitHostPort("[::1]")).toEqual({ host: "::1", port: undefined });
 });

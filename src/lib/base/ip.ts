@@ -1,9 +1,14 @@
 /**
  * IP addresses and CIDR blocks as text, number and bytes. Text is read as strictly as Go's `netip` reads it, zones
- * excepted: they are refused. `Ipv4…` functions use plain numbers, for code that knows IPv4 only.
+ * excepted: they are refused.
  */
 
-export type IpFamily = "IPv4" | "IPv6";
+export const ipFamilies = ["IPv4", "IPv6"] as const;
+export type IpFamily = (typeof ipFamilies)[number];
+
+export const addressBits = { IPv4: 32, IPv6: 128 } as const;
+/** Sockets with this address listen on all addresses of the machine. */
+export const anyAddress = { IPv4: "0.0.0.0", IPv6: "::" } as const;
 
 export interface IpAddress {
   readonly family: IpFamily;
@@ -15,14 +20,6 @@ export interface Cidr extends IpAddress {
   readonly prefixLength: number;
 }
 
-export interface Ipv4Cidr {
-  /** The first address: host bits are zero. */
-  readonly network: number;
-  readonly prefixLength: number;
-  /** Number of addresses, network and broadcast included. */
-  readonly size: number;
-}
-
 export function parseIp(text: string): IpAddress | undefined {
   const v4 = parseIpv4(text);
   if (v4 !== undefined) return { family: "IPv4", value: BigInt(v4) };
@@ -31,6 +28,31 @@ export function parseIp(text: string): IpAddress | undefined {
 }
 
 export const isIp = (text: string): boolean => parseIp(text) !== undefined;
+
+/** Of a valid address or CIDR. */
+export const familyOf = (text: string): IpFamily => (text.includes(":") ? "IPv6" : "IPv4");
+
+/** An IPv6 address has many spellings, so texts are compared in this form. Undefined unless `text` is an address. */
+export function canonicalIp(text: string): string | undefined {
+  if (parseIpv4(text) !== undefined) return text;
+  const value = parseIpv6(text);
+  return value === undefined ? undefined : formatIp({ family: "IPv6", value });
+}
+
+export const isLoopbackIp = (text: string): boolean => text.startsWith("127.") || text === "::1";
+
+/** A socket for both families reports the IPv4 client 192.0.2.1 as `::ffff:192.0.2.1`. */
+export const withoutMapping = (text: string): string => text.replace(/^::ffff:(?=\d+\.)/, "");
+
+/** `192.0.2.1:80`, `[2001:db8::1]:80` or `example.com:80`, as URLs have it. */
+export const joinHostPort = (host: string, port: number | string): string =>
+  host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** The reverse of `joinHostPort`. A text without a port, such as a bare IPv6 address, is all host. */
+export function splitHostPort(text: string): { readonly host: string; readonly port: string | undefined } {
+  const [, host = text, port] = /^\[(.*)\](?::(.*))?$/.exec(text) ?? /^([^:]*):([^:]*)$/.exec(text) ?? [];
+  return { host, port };
+}
 
 /** Canonical text: dotted quad, or RFC 5952. */
 export function formatIp({ family, value }: IpAddress): string {
@@ -46,16 +68,63 @@ export function parseCidr(text: string): Cidr | undefined {
   const [, ip = "", bits = ""] = /^([^/]+)\/(0|[1-9]\d{0,2})$/.exec(text) ?? [];
   const address = parseIp(ip);
   const prefixLength = Number(bits);
-  if (!address || prefixLength > (address.family === "IPv4" ? 32 : 128)) return undefined;
+  if (!address || prefixLength > addressBits[address.family]) return undefined;
   return { ...address, prefixLength };
 }
 
 export function cidrContains(block: Cidr, address: IpAddress): boolean {
-  const hostBits = BigInt((block.family === "IPv4" ? 32 : 128) - block.prefixLength);
+  const hostBits = BigInt(addressBits[block.family] - block.prefixLength);
   return block.family === address.family && block.value >> hostBits === address.value >> hostBits;
 }
 
-export function parseIpv4(text: string): number | undefined {
+/** False if `text` is no address. */
+export function cidrHas(block: Cidr, text: string): boolean {
+  const address = parseIp(text);
+  return address !== undefined && cidrContains(block, address);
+}
+
+/** The number of addresses. */
+export const cidrSize = ({ family, prefixLength }: Cidr): bigint => 1n << BigInt(addressBits[family] - prefixLength);
+
+/** The block with its first address as `value`. */
+export const networkOf = (block: Cidr): Cidr => ({ ...block, value: block.value - (block.value % cidrSize(block)) });
+
+/** With the first address of the block as `value`. Throws unless `text` is a CIDR. */
+export function cidrOf(text: string): Cidr {
+  const block = parseCidr(text);
+  if (block === undefined) throw new TypeError(`not a CIDR: ${text}`);
+  return networkOf(block);
+}
+
+/** As `cidrOf`, for a list with commas: `10.42.0.0/16,fd00:42::/56`. */
+export const cidrsOf = (text: string): readonly Cidr[] => text.split(",").map(cidrOf);
+
+export const formatCidr = (block: Cidr): string => `${formatIp(block)}/${block.prefixLength}`;
+
+/** The block that has only this address: `10.42.0.1/32`. */
+export const hostCidr = (address: string): string => `${address}/${addressBits[familyOf(address)]}`;
+
+/** The address `offset` places behind `value`: 10 of 10.43.0.0/16 is 10.43.0.10. */
+export const addressAt = ({ family, value }: IpAddress, offset: number): string =>
+  formatIp({ family, value: value + BigInt(offset) });
+
+/** 4 or 16 bytes, as packets have them. Throws unless `text` is an address. */
+export function ipBytes(text: string): Uint8Array {
+  const v4 = parseIpv4(text);
+  if (v4 !== undefined) return Uint8Array.of(v4 >>> 24, v4 >>> 16, v4 >>> 8, v4);
+  const value = parseIpv6(text);
+  if (value === undefined) throw new TypeError(`not an IP address: ${text}`);
+  return bytesOfIp({ family: "IPv6", value });
+}
+
+export const bytesOfIp = ({ family, value }: IpAddress): Uint8Array =>
+  Uint8Array.fromHex(value.toString(16).padStart(addressBits[family] / 4, "0"));
+
+/** Of 4 or 16 bytes. */
+export const formatIpBytes = (bytes: Uint8Array): string =>
+  bytes.length === 4 ? bytes.join(".") : formatIp({ family: "IPv6", value: BigInt(`0x0${bytes.toHex()}`) });
+
+function parseIpv4(text: string): number | undefined {
   const parts = text.split(".");
   if (parts.length !== 4) return undefined;
   let value = 0;
@@ -67,48 +136,9 @@ export function parseIpv4(text: string): number | undefined {
   return value;
 }
 
-export const isIpv4 = (text: string): boolean => parseIpv4(text) !== undefined;
-
-export function formatIpv4(value: number): string {
+function formatIpv4(value: number): string {
   return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`;
 }
-
-/** Throws unless `text` is an IPv4 address. */
-export function ipv4Number(text: string): number {
-  const value = parseIpv4(text);
-  if (value === undefined) throw new TypeError(`not an IPv4 address: ${text}`);
-  return value;
-}
-
-/** Throws unless `text` is an IPv4 address. */
-export function ipv4Bytes(text: string): Uint8Array {
-  const value = ipv4Number(text);
-  return Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
-}
-
-export function parseIpv4Cidr(text: string): Ipv4Cidr | undefined {
-  const cidr = parseCidr(text);
-  if (cidr?.family !== "IPv4") return undefined;
-  const address = Number(cidr.value);
-  const size = 2 ** (32 - cidr.prefixLength);
-  return { network: address - (address % size), prefixLength: cidr.prefixLength, size };
-}
-
-/** Throws unless `text` is an IPv4 CIDR. */
-export function ipv4Cidr(text: string): Ipv4Cidr {
-  const cidr = parseIpv4Cidr(text);
-  if (!cidr) throw new TypeError(`not an IPv4 CIDR: ${text}`);
-  return cidr;
-}
-
-export const formatIpv4Cidr = (cidr: Ipv4Cidr): string => `${formatIpv4(cidr.network)}/${cidr.prefixLength}`;
-
-export function ipv4CidrContains({ network, size }: Ipv4Cidr, address: number): boolean {
-  return address >= network && address < network + size;
-}
-
-/** The address `offset` places behind the first one: 10 of 10.43.0.0/16 is 10.43.0.10. */
-export const ipv4AddressAt = (cidr: Ipv4Cidr, offset: number): string => formatIpv4(cidr.network + offset);
 
 function parseIpv6(text: string): bigint | undefined {
   const halves = text.split("::");

@@ -97,7 +97,10 @@ describe("nf_tables batches", () => {
 
   test("a rule is a list of expressions, as the nft tool would send it", () => {
     const [, rule] = messages(
-      new NftBatch().addRule("t", "c", [nft.loadDestinationAddress(8), nft.verdict({ type: "goto", chain: "d" })]),
+      new NftBatch().addRule("t", "c", [
+        nft.loadAddress("IPv4", "destination", 8),
+        nft.verdict({ type: "goto", chain: "d" }),
+      ]),
     );
     expect(hex(rule!.body)).toBe(
       [

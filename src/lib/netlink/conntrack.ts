@@ -1,15 +1,15 @@
 /** ctnetlink: lists and deletes connections that the kernel tracks. */
-import { formatIpv4Bytes } from "./route.ts";
+import { formatIpBytes, type IpFamily } from "../base/index.ts";
 import { decodeAttributes, decodeU16be, type Attributes } from "./codec.ts";
+import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
 const NFNL_SUBSYS_CTNETLINK = 1;
 const IPCTNL_MSG_CT = { get: 1, delete: 2 } as const;
 const CTA = { tupleOriginal: 1, tupleReply: 2 } as const;
 const CTA_TUPLE = { ip: 1, protocol: 2 } as const;
-const CTA_IP_V4 = { source: 1, destination: 2 } as const;
+const CTA_IP = { IPv4: { source: 1, destination: 2 }, IPv6: { source: 3, destination: 4 } } as const;
 const CTA_PROTO = { number: 1, sourcePort: 2, destinationPort: 3 } as const;
-const AF_INET = 2;
 
 export interface Connection {
   readonly protocol: number;
@@ -27,22 +27,24 @@ export interface Tuple {
 }
 
 /**
- * Deletes the tracked IPv4 connections that `select` accepts, and returns their number. The next packet of such a flow
+ * Deletes the tracked connections of a family that `select` accepts, and returns their number. The next packet of such a flow
  * is handled by the current rules. Reads the whole table, so it is for rare events only.
  */
-export function forgetConnections(select: (connection: Connection) => boolean): number {
+export function forgetConnections(family: IpFamily, select: (connection: Connection) => boolean): number {
   using netlink = new NetlinkSocket(NETLINK.netfilter);
   let forgotten = 0;
   const get = IPCTNL_MSG_CT.get | (NFNL_SUBSYS_CTNETLINK << 8);
-  for (const message of netlink.dump("list connections", get, (writer) => writer.u8(AF_INET, 0).u16be(0))) {
+  for (const message of netlink.dump("list connections", get, (writer) =>
+    writer.u8(familyNumbers[family], 0).u16be(0),
+  )) {
     const attributes = decodeAttributes(message.body.subarray(4));
     const tuple = attributes.get(CTA.tupleOriginal);
-    const connection = decodeConnection(attributes);
+    const connection = decodeConnection(family, attributes);
     if (tuple === undefined || connection === undefined || !select(connection)) continue;
     try {
       const remove = IPCTNL_MSG_CT.delete | (NFNL_SUBSYS_CTNETLINK << 8);
       netlink.change("forget connection", remove, 0, (writer) => {
-        writer.u8(AF_INET, 0).u16be(0);
+        writer.u8(familyNumbers[family], 0).u16be(0);
         writer.nested(CTA.tupleOriginal, () => void writer.raw(tuple));
       });
       forgotten++;
@@ -54,28 +56,31 @@ export function forgetConnections(select: (connection: Connection) => boolean): 
   return forgotten;
 }
 
-function decodeConnection(attributes: Attributes): Connection | undefined {
-  const original = decodeTuple(attributes.get(CTA.tupleOriginal));
-  const reply = decodeTuple(attributes.get(CTA.tupleReply));
+function decodeConnection(family: IpFamily, attributes: Attributes): Connection | undefined {
+  const original = decodeTuple(family, attributes.get(CTA.tupleOriginal));
+  const reply = decodeTuple(family, attributes.get(CTA.tupleReply));
   if (original === undefined || reply === undefined) return undefined;
   return { protocol: original.protocol, original: original.tuple, reply: reply.tuple };
 }
 
-function decodeTuple(bytes: Uint8Array | undefined): { readonly protocol: number; readonly tuple: Tuple } | undefined {
+function decodeTuple(
+  family: IpFamily,
+  bytes: Uint8Array | undefined,
+): { readonly protocol: number; readonly tuple: Tuple } | undefined {
   if (bytes === undefined) return undefined;
   const parts = decodeAttributes(bytes);
   const ip = decodeAttributes(parts.get(CTA_TUPLE.ip) ?? new Uint8Array(0));
   const protocol = decodeAttributes(parts.get(CTA_TUPLE.protocol) ?? new Uint8Array(0));
-  const source = ip.get(CTA_IP_V4.source);
-  const destination = ip.get(CTA_IP_V4.destination);
+  const source = ip.get(CTA_IP[family].source);
+  const destination = ip.get(CTA_IP[family].destination);
   if (source === undefined || destination === undefined) return undefined;
   const port = (value: Uint8Array | undefined) => (value === undefined ? 0 : decodeU16be(value));
   return {
     protocol: protocol.get(CTA_PROTO.number)?.[0] ?? 0,
     tuple: {
-      source: formatIpv4Bytes(source),
+      source: formatIpBytes(source),
       sourcePort: port(protocol.get(CTA_PROTO.sourcePort)),
-      destination: formatIpv4Bytes(destination),
+      destination: formatIpBytes(destination),
       destinationPort: port(protocol.get(CTA_PROTO.destinationPort)),
     },
   };

@@ -82,7 +82,7 @@ describe.skipIf(!isRoot)("kernel", () => {
     expect(route.addAddress({ interfaceIndex, address: "10.9.0.1/32" })).toBe(true);
     expect(route.addAddress({ interfaceIndex, address: "10.9.0.1/32" })).toBe(false);
     expect(route.addAddress({ interfaceIndex, address: "10.9.0.2/32", scope: "host" })).toBe(true);
-    const addresses = route.addresses().map((each): [string, number] => [each.address, each.scope]);
+    const addresses = route.addresses("IPv4").map((each): [string, number] => [each.address, each.scope]);
     expect(new Map(addresses)).toEqual(
       new Map([
         ["127.0.0.1/8", 254],
@@ -93,7 +93,7 @@ describe.skipIf(!isRoot)("kernel", () => {
     const wanted = { destination: "10.8.0.0/16", interfaceIndex, preferredSource: "10.9.0.1" };
     route.setRoute(wanted);
     route.setRoute(wanted);
-    expect(route.routes()).toEqual([{ ...wanted, protocol: RTPROT_KUBUN }]);
+    expect(route.routes("IPv4")).toEqual([{ ...wanted, protocol: RTPROT_KUBUN }]);
     expect(route.deleteRoute({ destination: "10.8.0.0/16" })).toBe(true);
     expect(route.deleteRoute({ destination: "10.8.0.0/16" })).toBe(false);
     route.setRoute({ destination: "10.7.0.0/16", interfaceIndex, type: "local" });
@@ -111,9 +111,9 @@ describe.skipIf(!isRoot)("kernel", () => {
     const interfaceIndex = route.link("lo")?.index ?? 0;
     const destinations = Array.from({ length: 2000 }, (_, index) => `10.8.${index >> 8}.${index & 255}/32`);
     for (const destination of destinations) route.setRoute({ destination, interfaceIndex });
-    expect(route.routes().map((each) => each.destination)).toEqual(destinations);
+    expect(route.routes("IPv4").map((each) => each.destination)).toEqual(destinations);
     for (const destination of destinations) route.deleteRoute({ destination, interfaceIndex });
-    expect(route.routes()).toEqual([]);
+    expect(route.routes("IPv4")).toEqual([]);
   });
 
   test("a batch is applied whole or not at all, and the error names its operation", () => {
@@ -189,9 +189,9 @@ describe.skipIf(!isRoot)("kernel", () => {
       using one = here.udp("127.0.0.1");
       using two = here.udp("127.0.0.1");
       for (const each of [one, two]) each.send("x", { address: "127.0.0.1", port: server.port });
-      expect(forgetConnections(({ original }) => original.sourcePort === one.port)).toBe(1);
+      expect(forgetConnections("IPv4", ({ original }) => original.sourcePort === one.port)).toBe(1);
       const left: number[] = [];
-      forgetConnections(({ original }) => {
+      forgetConnections("IPv4", ({ original }) => {
         left.push(original.sourcePort);
         return false;
       });

@@ -4,7 +4,9 @@
  * the following ones. An expression that finds nothing (a failed comparison, a lookup without a hit) ends the rule, and
  * the chain goes on with the next one.
  */
+import { addressBits, bytesOfIp, type Cidr, type IpFamily, networkOf } from "../base/index.ts";
 import type { MessageWriter } from "./codec.ts";
+import { familyNumbers } from "./families.ts";
 
 export type Expression = (writer: MessageWriter) => void;
 
@@ -51,10 +53,15 @@ export const payload = (options: {
     writer.attributeU32be(4, options.length);
   });
 
-export const loadSourceAddress = (into: number): Expression =>
-  payload({ into, base: "network", offset: 12, length: 4 });
-export const loadDestinationAddress = (into: number): Expression =>
-  payload({ into, base: "network", offset: 16, length: 4 });
+/** Where the header of a packet has its addresses. */
+const addressOffsets = { IPv4: { source: 12, destination: 16 }, IPv6: { source: 8, destination: 24 } } as const;
+
+/** How many registers an address occupies. */
+export const addressRegisters = (family: IpFamily): number => addressBits[family] / 32;
+
+export const loadAddress = (family: IpFamily, side: "source" | "destination", into: number): Expression =>
+  payload({ into, base: "network", offset: addressOffsets[family][side], length: addressBits[family] / 8 });
+
 /** The ports have the same place in TCP, UDP and SCTP. Rules must check the protocol, too. */
 export const loadDestinationPort = (into: number): Expression =>
   payload({ into, base: "transport", offset: 2, length: 2 });
@@ -84,11 +91,11 @@ export const loadConnection = (key: keyof typeof ctKeys, into: number): Expressi
     writer.attributeU32be(2, ctKeys[key]);
   });
 
-const tupleKeys = { sourceIpv4: 19, sourceIpv6: 21, sourcePort: 11 } as const;
+const tupleKeys = { IPv4: 19, IPv6: 21, sourcePort: 11 } as const;
 const tupleDirections = { original: 0, reply: 1 } as const;
 
 /**
- * The source of the first packet of a connection, or (`reply`) of the answers. The same for all packets of a connection,
+ * The source address (`key`: its family) or port of the first packet of a connection, or (`reply`) of the answers. The same for all packets of a connection,
  * whichever way they go. Ends the rule when the connection has another family.
  */
 export const loadTuple = (
@@ -185,13 +192,14 @@ export const randomNumber = (options: {
     writer.attributeU32be(4, options.offset ?? 0);
   });
 
-const NF_INET_IPV4 = 2;
-
 /** Address and port (big-endian) come from registers. Ends the evaluation of this hook's NAT chains. */
-export const destinationNat = (options: { readonly address: number; readonly port: number }): Expression =>
+export const destinationNat = (
+  family: IpFamily,
+  options: { readonly address: number; readonly port: number },
+): Expression =>
   expression("nat", (writer) => {
     writer.attributeU32be(1, 1);
-    writer.attributeU32be(2, NF_INET_IPV4);
+    writer.attributeU32be(2, familyNumbers[family]);
     writer.attributeU32be(3, options.address);
     writer.attributeU32be(5, options.port);
   });
@@ -211,6 +219,17 @@ export const isLocalAddress = (side: "source" | "destination", how: "==" | "!=",
   compare(scratch, how, hostU32(addressTypes.local)),
 ];
 
+/** Does no route lead back to the packet's source through the device on which it arrived (RFC 3704)? */
+export const hasForeignSource = (scratch: number): Expression[] => [
+  expression("fib", (writer) => {
+    writer.attributeU32be(1, scratch);
+    // The outgoing device of a lookup by source address and incoming device.
+    writer.attributeU32be(2, 1);
+    writer.attributeU32be(3, 1 | 8);
+  }),
+  compare(scratch, "==", hostU32(0)),
+];
+
 /** Ends the rule unless a program of this machine has a socket for the packet. Only for packets that arrive. */
 export const requireSocket = (scratch: number): Expression =>
   expression("socket", (writer) => {
@@ -225,12 +244,13 @@ export const rejectWithReset = (): Expression =>
     writer.attributeU8(2, 0);
   });
 
-const ICMP_PORT_UNREACHABLE = 3;
+/** The codes of ICMP and of ICMPv6. */
+const portUnreachable = { IPv4: 3, IPv6: 4 } as const;
 
-export const rejectPortUnreachable = (): Expression =>
+export const rejectPortUnreachable = (family: IpFamily): Expression =>
   expression("reject", (writer) => {
     writer.attributeU32be(1, 0);
-    writer.attributeU8(2, ICMP_PORT_UNREACHABLE);
+    writer.attributeU8(2, portUnreachable[family]);
   });
 
 export const counter = (): Expression => expression("counter", () => undefined);
@@ -243,24 +263,21 @@ export function hostU32(value: number): Uint8Array {
 }
 
 /** Sets all bits of the address in `register` behind the prefix to zero. */
-export function truncateAddress(register: number, prefixLength: number): Expression {
-  const mask = prefixLength === 0 ? 0 : (0xffffffff << (32 - prefixLength)) >>> 0;
-  return bitwise({ register, mask: networkU32(mask), xor: new Uint8Array(4) });
+export function truncateAddress(family: IpFamily, register: number, prefixLength: number): Expression {
+  const { value } = networkOf({ family, prefixLength, value: (1n << BigInt(addressBits[family])) - 1n });
+  const mask = bytesOfIp({ family, value });
+  return bitwise({ register, mask, xor: new Uint8Array(mask.length) });
 }
 
-/** True when the four bytes in `register` lie in (or, with `!=`, outside) the network. */
-export function inNetwork(
-  register: number,
-  how: "==" | "!=",
-  cidr: { readonly network: number; readonly prefixLength: number },
-): Expression[] {
-  return [truncateAddress(register, cidr.prefixLength), compare(register, how, networkU32(cidr.network))];
-}
-
-function networkU32(value: number): Uint8Array {
-  const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setUint32(0, value, false);
-  return bytes;
+/** Does the packet's source or destination lie in (or, with `!=`, outside) the network? Uses the first registers. */
+export function inNetwork(side: "source" | "destination", how: "==" | "!=", network: Cidr): Expression[] {
+  const { family, prefixLength } = network;
+  const { first } = registers;
+  return [
+    loadAddress(family, side, first),
+    truncateAddress(family, first, prefixLength),
+    compare(first, how, bytesOfIp(networkOf(network))),
+  ];
 }
 
 /** The device's name starts with `prefix` (no zero byte is compared), or, with `exact`, is it. */

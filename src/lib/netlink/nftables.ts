@@ -2,6 +2,7 @@
  * nf_tables over raw netlink: batches that the kernel applies as one transaction or not at all, and a few queries.
  * Names are resolved inside of the transaction, so one batch may delete a table and create it again.
  */
+import type { IpFamily } from "../base/index.ts";
 import {
   decodeAttributes,
   decodeAcknowledgement,
@@ -11,6 +12,7 @@ import {
   decodeU64be,
 } from "./codec.ts";
 import { MessageWriter, NLM_F, NLMSG, type Message } from "./codec.ts";
+import { familyNumbers } from "./families.ts";
 import { writeVerdict, type Expression, type Verdict } from "./nft-expressions.ts";
 import { isErrno, NETLINK, NetlinkError, NetlinkSocket } from "./socket.ts";
 
@@ -33,8 +35,6 @@ const NFT_MSG = {
   deleteElements: 14,
   getGeneration: 16,
 } as const;
-const families = { ip: 2, ip6: 10 } as const;
-export type NftFamily = keyof typeof families;
 const NF_DROP = 0;
 const NF_ACCEPT = 1;
 const hooks = { prerouting: 0, input: 1, forward: 2, output: 3, postrouting: 4 } as const;
@@ -48,13 +48,14 @@ const setFlags = { interval: 0x4, map: 0x8, timeout: 0x10, dynamic: 0x20, concat
 /** Types of key parts, numbered as the `nft` tool knows them, so that it can print our sets. */
 const keyTypes = {
   number: { number: 4, bytes: 4 },
-  address: { number: 7, bytes: 4 },
-  /** Of IPv6. */
-  longAddress: { number: 8, bytes: 16 },
+  IPv4: { number: 7, bytes: 4 },
+  IPv6: { number: 8, bytes: 16 },
   protocol: { number: 12, bytes: 1 },
   port: { number: 13, bytes: 2 },
 } as const;
-export type KeyType = keyof typeof keyTypes;
+type Part = keyof typeof keyTypes;
+/** `address`: one of the table's family. */
+export type KeyType = Exclude<Part, IpFamily> | "address";
 
 export interface Element {
   /** Parts in order, each padded to a multiple of four bytes. */
@@ -70,11 +71,12 @@ export class NftBatch {
   readonly #writer = new MessageWriter(4096);
   /** A description of each message, for errors. The index is the message's sequence − 1. */
   readonly #operations: string[] = ["begin batch"];
-  readonly #family: number;
+  readonly family: IpFamily;
   #lastStart = 0;
 
-  constructor(family: NftFamily = "ip") {
-    this.#family = families[family];
+  /** All tables of the batch are of this family. Each family has its own names of tables. */
+  constructor(family: IpFamily = "IPv4") {
+    this.family = family;
     // Sequence numbers start at 1 in each batch, because all answers to one batch are read before the next is sent.
     this.#begin(NFNL_MSG_BATCH.begin, 0, 0, NFNL_SUBSYS_NFTABLES);
     this.#writer.end();
@@ -148,22 +150,24 @@ export class NftBatch {
       (options.data === undefined ? 0 : setFlags.map) |
       (options.dynamic === undefined ? 0 : setFlags.dynamic | setFlags.timeout);
     const id = this.#operations.length;
+    const partsOf = (types: readonly KeyType[]) => types.map((type) => (type === "address" ? this.family : type));
+    const key = partsOf(options.key);
     return this.#message(`add set ${table}/${set}`, NFT_MSG.newSet, NLM_F.create, (writer) => {
       writer.attributeString(1, table);
       writer.attributeString(2, set);
       writer.attributeU32be(3, flags);
-      writer.attributeU32be(4, concatenatedType(options.key));
-      writer.attributeU32be(5, paddedBytes(options.key));
+      writer.attributeU32be(4, concatenatedType(key));
+      writer.attributeU32be(5, paddedBytes(key));
       if (options.data === "verdict") {
         writer.attributeU32be(6, VERDICT_DATA_TYPE);
         writer.attributeU32be(7, 0);
       } else if (options.data !== undefined) {
-        writer.attributeU32be(6, concatenatedType(options.data));
-        writer.attributeU32be(7, paddedBytes(options.data));
+        writer.attributeU32be(6, concatenatedType(partsOf(options.data)));
+        writer.attributeU32be(7, paddedBytes(partsOf(options.data)));
       }
       const { dynamic } = options;
       if (dynamic !== undefined) writer.nested(9, () => void writer.attributeU32be(1, dynamic.sizeMax));
-      if (options.intervals === true) writer.nested(9, () => writeParts(writer, options.key));
+      if (options.intervals === true) writer.nested(9, () => writeParts(writer, key));
       writer.attributeU32be(10, id);
     });
   }
@@ -243,7 +247,7 @@ export class NftBatch {
       }
       if (list < 0) {
         this.#operations.push(`change elements of ${table}/${set}`);
-        this.#begin(how.type | (NFNL_SUBSYS_NFTABLES << 8), how.flags, this.#family, 0);
+        this.#begin(how.type | (NFNL_SUBSYS_NFTABLES << 8), how.flags, familyNumbers[this.family], 0);
         writer.attributeString(1, table);
         writer.attributeString(2, set);
         listStart = writer.length;
@@ -263,7 +267,7 @@ export class NftBatch {
 
   #message(operation: string, type: number, flags: number, body: (writer: MessageWriter) => void): this {
     this.#operations.push(operation);
-    this.#begin(type | (NFNL_SUBSYS_NFTABLES << 8), flags, this.#family, 0);
+    this.#begin(type | (NFNL_SUBSYS_NFTABLES << 8), flags, familyNumbers[this.family], 0);
     body(this.#writer);
     this.#writer.end();
     return this;
@@ -295,8 +299,8 @@ export class NftSocket implements Disposable {
   readonly #family: number;
 
   /** Queries are about tables of this family. Batches have their own. */
-  constructor(family: NftFamily = "ip") {
-    this.#family = families[family];
+  constructor(family: IpFamily = "IPv4") {
+    this.#family = familyNumbers[family];
     this.#netlink.enlargeBuffers();
   }
 
@@ -424,15 +428,15 @@ export class NftSocket implements Disposable {
 }
 
 /** The type number of a concatenation: six bits for each part. */
-function concatenatedType(parts: readonly KeyType[]): number {
+function concatenatedType(parts: readonly Part[]): number {
   return parts.reduce((type, part) => (type << 6) | keyTypes[part].number, 0) >>> 0;
 }
 
-const paddedBytes = (parts: readonly KeyType[]): number =>
+const paddedBytes = (parts: readonly Part[]): number =>
   parts.reduce((sum, part) => sum + Math.ceil(keyTypes[part].bytes / 4) * 4, 0);
 
 /** The kernel compares the parts of intervals one by one, so it must know their lengths. */
-function writeParts(writer: MessageWriter, parts: readonly KeyType[]): void {
+function writeParts(writer: MessageWriter, parts: readonly Part[]): void {
   writer.nested(2, () => {
     for (const part of parts) writer.nested(1, () => void writer.attributeU32be(1, keyTypes[part].bytes));
   });

@@ -1,11 +1,11 @@
 /**
  * rtnetlink (rtnetlink(7)): links, addresses, routes and neighbours of the network namespace the socket was made in.
  */
-import { formatIpv4, ipv4Bytes } from "../base/index.ts";
+import { addressBits, anyAddress, familyOf, formatIpBytes, hostCidr, ipBytes, type IpFamily } from "../base/index.ts";
 import { decodeAttributes, decodeString, decodeU32, NLM_F, type Message, type MessageWriter } from "./codec.ts";
+import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
-const AF_INET = 2;
 const RTM = {
   newLink: 16,
   deleteLink: 17,
@@ -32,15 +32,17 @@ const IFLA = {
 const IFLA_INFO = { kind: 1, data: 2 } as const;
 const VETH_INFO_PEER = 1;
 const IFLA_INET6_ADDR_GEN_MODE = 8;
-const AF_INET6 = 10;
 const ADDR_GEN_MODE_NONE = 1;
 const IFF_UP = 1;
 const IFF_RUNNING = 0x40;
-const IFA = { address: 1, local: 2 } as const;
+const IFA = { address: 1, local: 2, lifetimes: 6 } as const;
+const IFA_F_NODAD = 2;
+const forever = 0xffffffff;
 const RTA = { destination: 1, interface: 4, gateway: 5, preferredSource: 7, tunnelType: 21, tunnel: 22 } as const;
 /** Packets get an outer IP header, for devices that take it from the route. */
-const LWTUNNEL_ENCAP_IP = 2;
-const LWTUNNEL_IP = { id: 1, destination: 2 } as const;
+const LWTUNNEL_ENCAP = { IPv4: 2, IPv6: 4 } as const;
+const LWTUNNEL_IP = { id: 1, destination: 2, source: 3, flags: 6 } as const;
+const TUNNEL_CSUM = 1;
 const IFLA_VXLAN = { learning: 7, port: 15, collectMetadata: 25 } as const;
 const NDA = { destination: 1, linkLayerAddress: 2 } as const;
 const NUD_PERMANENT = 0x80;
@@ -67,7 +69,7 @@ export interface Link {
 }
 
 export interface Route {
-  /** `10.42.0.0/24`; `0.0.0.0/0` for the default route. */
+  /** `10.42.0.0/24`; `0.0.0.0/0` or `::/0` for the default route. */
   readonly destination: string;
   readonly interfaceIndex: number;
   readonly gateway?: string;
@@ -82,10 +84,18 @@ export interface RouteRequest {
   readonly preferredSource?: string;
   /** The gateway is reachable on the interface though no route says so. */
   readonly onlink?: boolean;
-  /** Through a device of `addVxlan`: network and machine to which the packets go. */
-  readonly tunnel?: { readonly id: number; readonly destination: string };
+  /** Through a device of `addVxlan`: network and machine to which the packets go, of either family. */
+  readonly tunnel?: { readonly id: number; readonly destination: string; readonly source?: string | undefined };
   /** `local`: packets to it are delivered to this machine. */
   readonly type?: "unicast" | "local";
+}
+
+interface AddressRequest {
+  readonly interfaceIndex: number;
+  /** Like `10.42.0.1/32`. */
+  readonly address: string;
+  /** `host`: the kernel does not choose the address as the source of packets to other machines. */
+  readonly scope?: Scope;
 }
 
 export class RouteSocket implements Disposable {
@@ -112,12 +122,12 @@ export class RouteSocket implements Disposable {
     return this.#netlink.dump("list links", RTM.getLink, (writer) => linkHeader(writer, {})).map(decodeLink);
   }
 
-  /** Creates both ends, the peer in its own namespace. Both are down. Throws EEXIST if a name is taken. */
+  /** Creates both ends, the peer in the namespace `netnsFd`. Both are down. Throws EEXIST if a name is taken. */
   addVeth(options: {
     readonly name: string;
     readonly mac: Uint8Array;
     readonly mtu: number;
-    readonly peer: { readonly name: string; readonly mac: Uint8Array; readonly netnsFd: number };
+    readonly peer: { readonly name: string; readonly mac: Uint8Array; readonly netnsFd?: number };
   }): void {
     const flags = NLM_F.create | NLM_F.exclusive;
     this.#netlink.change(`add veth ${options.name}`, RTM.newLink, flags, (writer) => {
@@ -133,7 +143,7 @@ export class RouteSocket implements Disposable {
             writer.attributeString(IFLA.name, options.peer.name);
             writer.attributeU32(IFLA.mtu, options.mtu);
             writer.attribute(IFLA.address, options.peer.mac);
-            writer.attributeU32(IFLA.netnsFd, options.peer.netnsFd);
+            if (options.peer.netnsFd !== undefined) writer.attributeU32(IFLA.netnsFd, options.peer.netnsFd);
           });
         });
       });
@@ -217,7 +227,7 @@ export class RouteSocket implements Disposable {
     this.#netlink.change(`configure link ${index}`, RTM.newLink, 0, (writer) => {
       linkHeader(writer, { index });
       writer.nested(IFLA.afSpec, () =>
-        writer.nested(AF_INET6, () => writer.attributeU8(IFLA_INET6_ADDR_GEN_MODE, ADDR_GEN_MODE_NONE)),
+        writer.nested(familyNumbers.IPv6, () => writer.attributeU8(IFLA_INET6_ADDR_GEN_MODE, ADDR_GEN_MODE_NONE)),
       );
     });
   }
@@ -242,34 +252,38 @@ export class RouteSocket implements Disposable {
     );
   }
 
-  /** `address` like `10.42.0.1/32`. False when it was there already. */
-  addAddress(options: { readonly interfaceIndex: number; readonly address: string; readonly scope?: Scope }): boolean {
+  /** The address works at once, without duplicate address detection. False when it was there already. */
+  addAddress(request: AddressRequest): boolean {
     const flags = NLM_F.create | NLM_F.exclusive;
-    return this.#unless(["EEXIST"], () =>
-      this.#netlink.change(`add address ${options.address}`, RTM.newAddress, flags, (writer) =>
-        addressBody(writer, options),
+    const isNew = this.#unless(["EEXIST"], () =>
+      this.#netlink.change(`add address ${request.address}`, RTM.newAddress, flags, (writer) =>
+        addressBody(writer, request),
       ),
     );
+    // For IPv6 the kernel adds its own such route only later, from a work item, and drops packets until then.
+    if (familyOf(request.address) === "IPv6") this.#unless(["ENETDOWN"], () => this.setRoute(localRoute(request)));
+    return isNew;
   }
 
   /** False when it was not there. */
-  deleteAddress(options: { readonly interfaceIndex: number; readonly address: string }): boolean {
-    return this.#unless(["EADDRNOTAVAIL", "ENODEV"], () =>
-      this.#netlink.change(`delete address ${options.address}`, RTM.deleteAddress, 0, (writer) =>
-        addressBody(writer, options),
+  deleteAddress(request: AddressRequest): boolean {
+    if (familyOf(request.address) === "IPv6") this.deleteRoute(localRoute(request));
+    return this.#unless(["EADDRNOTAVAIL", "ENODEV", "ENXIO"], () =>
+      this.#netlink.change(`delete address ${request.address}`, RTM.deleteAddress, 0, (writer) =>
+        addressBody(writer, request),
       ),
     );
   }
 
-  addresses(): { readonly interfaceIndex: number; readonly address: string; readonly scope: number }[] {
+  addresses(family: IpFamily): { readonly interfaceIndex: number; readonly address: string; readonly scope: number }[] {
     return this.#netlink
-      .dump("list addresses", RTM.getAddress, (writer) => writer.u8(AF_INET, 0, 0, 0).u32(0))
+      .dump("list addresses", RTM.getAddress, (writer) => writer.u8(familyNumbers[family], 0, 0, 0).u32(0))
       .map((message) => {
         const attributes = decodeAttributes(message.body.subarray(8));
         const address = attributes.get(IFA.local) ?? attributes.get(IFA.address);
         return {
           interfaceIndex: decodeU32(message.body.subarray(4)),
-          address: `${address === undefined ? "" : formatIpv4Bytes(address)}/${message.body[1] ?? 0}`,
+          address: `${address === undefined ? "" : formatIpBytes(address)}/${message.body[1] ?? 0}`,
           scope: message.body[3] ?? 0,
         };
       });
@@ -294,26 +308,31 @@ export class RouteSocket implements Disposable {
   /** The next machine on the way to an address. Undefined: the address is on the same segment. Throws ENETUNREACH. */
   gatewayTo(address: string): string | undefined {
     const answer = this.#netlink.get(`look up the route to ${address}`, RTM.getRoute, (writer) => {
-      writer.u8(AF_INET, 32, 0, 0, 0, 0, 0, 0).u32(0);
-      writer.attribute(RTA.destination, ipv4Bytes(address));
+      const family = familyOf(address);
+      writer.u8(familyNumbers[family], addressBits[family], 0, 0, 0, 0, 0, 0).u32(0);
+      writer.attribute(RTA.destination, ipBytes(address));
     });
     return decodeRoute(answer).gateway;
   }
 
   /** Unicast routes of the main table. */
-  routes(): Route[] {
+  routes(family: IpFamily): Route[] {
     return this.#netlink
-      .dump("list routes", RTM.getRoute, (writer) => writer.u8(AF_INET, 0, 0, 0, 0, 0, 0, 0).u32(0))
-      .filter((message) => message.body[4] === RT_TABLE_MAIN)
+      .dump("list routes", RTM.getRoute, (writer) => writer.u8(familyNumbers[family], 0, 0, 0, 0, 0, 0, 0).u32(0))
+      .filter(({ body }) => body[0] === familyNumbers[family] && body[4] === RT_TABLE_MAIN)
       .map(decodeRoute);
   }
 
-  /** A permanent neighbour entry, which makes ARP unnecessary. */
+  /** A permanent neighbour entry, which makes ARP and neighbour discovery unnecessary. */
   setNeighbour(options: { readonly interfaceIndex: number; readonly address: string; readonly mac: Uint8Array }): void {
     const flags = NLM_F.create | NLM_F.replace;
     this.#netlink.change(`add neighbour ${options.address}`, RTM.newNeighbour, flags, (writer) => {
-      writer.u8(AF_INET, 0, 0, 0).u32(options.interfaceIndex).u16(NUD_PERMANENT).u8(0, 1);
-      writer.attribute(NDA.destination, ipv4Bytes(options.address));
+      writer
+        .u8(familyNumbers[familyOf(options.address)], 0, 0, 0)
+        .u32(options.interfaceIndex)
+        .u16(NUD_PERMANENT)
+        .u8(0, 1);
+      writer.attribute(NDA.destination, ipBytes(options.address));
       writer.attribute(NDA.linkLayerAddress, options.mac);
     });
   }
@@ -357,15 +376,22 @@ function decodeLink(message: Message): Link {
   };
 }
 
-function addressBody(
-  writer: MessageWriter,
-  options: { readonly interfaceIndex: number; readonly address: string; readonly scope?: Scope },
-): void {
-  const { address, prefixLength } = splitPrefix(options.address);
-  writer.u8(AF_INET, prefixLength, 0, scopes[options.scope ?? "universe"]).u32(options.interfaceIndex);
-  writer.attribute(IFA.local, address);
-  writer.attribute(IFA.address, address);
+function addressBody(writer: MessageWriter, request: AddressRequest): void {
+  const { family, address, prefixLength } = splitPrefix(request.address);
+  const { scope = "universe", interfaceIndex } = request;
+  writer.u8(familyNumbers[family], prefixLength, family === "IPv6" ? IFA_F_NODAD : 0, scopes[scope]);
+  writer.u32(interfaceIndex).attribute(IFA.local, address).attribute(IFA.address, address);
+  // In IPv6 the scope follows from the address. One whose preferred lifetime is over is avoided as a source (RFC 6724).
+  if (family === "IPv6" && scope === "host") {
+    writer.attribute(IFA.lifetimes, new Uint8Array(Uint32Array.of(0, forever, 0, 0).buffer));
+  }
 }
+
+const localRoute = ({ address, interfaceIndex }: AddressRequest): RouteRequest => ({
+  destination: hostCidr(address.split("/")[0]!),
+  interfaceIndex,
+  type: "local",
+});
 
 /** RT_SCOPE_NOWHERE, which in a deletion matches every scope. */
 const scopeAny = 255;
@@ -376,21 +402,25 @@ function routeScope(route: RouteRequest): number {
 }
 
 function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScope(route)): void {
-  const { address, prefixLength } = splitPrefix(route.destination);
+  const { family, address, prefixLength } = splitPrefix(route.destination);
   const local = route.type === "local";
   const table = local ? 255 : RT_TABLE_MAIN;
-  writer.u8(AF_INET, prefixLength, 0, 0, table, RTPROT_KUBUN, scope, local ? 2 : 1);
+  writer.u8(familyNumbers[family], prefixLength, 0, 0, table, RTPROT_KUBUN, scope, local ? 2 : 1);
   writer.u32(route.onlink === true ? RTNH_F_ONLINK : 0);
   if (prefixLength > 0) writer.attribute(RTA.destination, address);
   if (route.interfaceIndex !== undefined) writer.attributeU32(RTA.interface, route.interfaceIndex);
-  if (route.gateway !== undefined) writer.attribute(RTA.gateway, ipv4Bytes(route.gateway));
-  if (route.preferredSource !== undefined) writer.attribute(RTA.preferredSource, ipv4Bytes(route.preferredSource));
+  if (route.gateway !== undefined) writer.attribute(RTA.gateway, ipBytes(route.gateway));
+  if (route.preferredSource !== undefined) writer.attribute(RTA.preferredSource, ipBytes(route.preferredSource));
   const { tunnel } = route;
   if (tunnel === undefined) return;
-  writer.attribute(RTA.tunnelType, Uint8Array.of(LWTUNNEL_ENCAP_IP, 0));
+  const outer = familyOf(tunnel.destination);
+  writer.attribute(RTA.tunnelType, Uint8Array.of(LWTUNNEL_ENCAP[outer], 0));
   writer.nested(RTA.tunnel, () => {
     writer.attributeU64be(LWTUNNEL_IP.id, BigInt(tunnel.id));
-    writer.attribute(LWTUNNEL_IP.destination, ipv4Bytes(tunnel.destination));
+    writer.attribute(LWTUNNEL_IP.destination, ipBytes(tunnel.destination));
+    if (tunnel.source !== undefined) writer.attribute(LWTUNNEL_IP.source, ipBytes(tunnel.source));
+    // UDP over IPv6 must have a checksum (RFC 8200).
+    if (outer === "IPv6") writer.attribute(LWTUNNEL_IP.flags, Uint8Array.of(0, TUNNEL_CSUM));
   });
 }
 
@@ -400,20 +430,18 @@ function decodeRoute(message: Message): Route {
   const index = attributes.get(RTA.interface);
   const gateway = attributes.get(RTA.gateway);
   const source = attributes.get(RTA.preferredSource);
+  const any = message.body[0] === familyNumbers.IPv6 ? anyAddress.IPv6 : anyAddress.IPv4;
   return {
-    destination: `${destination === undefined ? "0.0.0.0" : formatIpv4Bytes(destination)}/${message.body[1] ?? 0}`,
+    destination: `${destination === undefined ? any : formatIpBytes(destination)}/${message.body[1] ?? 0}`,
     interfaceIndex: index === undefined ? 0 : decodeU32(index),
-    ...(gateway === undefined ? {} : { gateway: formatIpv4Bytes(gateway) }),
-    ...(source === undefined ? {} : { preferredSource: formatIpv4Bytes(source) }),
+    ...(gateway === undefined ? {} : { gateway: formatIpBytes(gateway) }),
+    ...(source === undefined ? {} : { preferredSource: formatIpBytes(source) }),
     protocol: message.body[5] ?? 0,
   };
 }
 
-function splitPrefix(text: string): { readonly address: Uint8Array; readonly prefixLength: number } {
+function splitPrefix(text: string) {
   const [address = "", prefix] = text.split("/");
-  return { address: ipv4Bytes(address), prefixLength: prefix === undefined ? 32 : Number(prefix) };
-}
-
-export function formatIpv4Bytes(bytes: Uint8Array): string {
-  return formatIpv4(new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0));
+  const family = familyOf(address);
+  return { family, address: ipBytes(address), prefixLength: Number(prefix ?? addressBits[family]) };
 }

@@ -1,4 +1,5 @@
 /** Kernel settings below /proc/sys/net of the calling thread's network namespace. Edge file. */
+import type { IpFamily } from "../base/index.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 
 const path = (name: string): string => `/proc/sys/${name}`;
@@ -12,6 +13,10 @@ export function readSysctl(name: string): string | undefined {
     throw error;
   }
 }
+
+/** False when the kernel was built or started without IPv6. */
+export const kernelHas = (family: IpFamily): boolean =>
+  family === "IPv4" || readSysctl("net/ipv6/conf/all/forwarding") !== undefined;
 
 /**
  * Writes only a different value: in a container /proc/sys is often read-only, and a setting that is right already needs

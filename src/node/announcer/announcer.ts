@@ -2,20 +2,22 @@
  * Answers for the addresses of load balancers that this node announces, and for those of a node whose machine is gone.
  * The leader chooses the nodes, and writes them into the Service. `address.ts` has the rules.
  */
-import { announcersOf, keyOf } from "../../api/index.ts";
+import { announcersOf, keyOf, nodeAddressOf } from "../../api/index.ts";
 import { type Client, type Informer, resourceReferences } from "../../api/client/index.ts";
 import type { Node, Service } from "../../api/types/core.v1.ts";
-import { type Cancel, isIpv4, type Logger, type World } from "../../lib/base/index.ts";
+import { type Cancel, canonicalIp, familyOf, type IpFamily, type Logger, type World } from "../../lib/base/index.ts";
 import { type AddressEvent, type AddressState, MachineWatch, nextState } from "./address.ts";
-import { announcement, answerTo, type ArpPacket, question } from "./arp.ts";
+import { announcement, answerTo, type NeighbourPacket, question } from "./packets.ts";
 
-/** A network device. */
-export interface ArpDevice {
+/** A network device, for one IP family. */
+export interface NeighbourDevice {
   readonly hardwareAddress: Uint8Array;
+  /** Makes questions for the address arrive. Returns the function that ends this. */
+  listenFor(address: string): () => void;
   /** `to`: a hardware address. Absent: everyone. */
-  send(packet: ArpPacket, to?: Uint8Array): void;
+  send(packet: NeighbourPacket, to?: Uint8Array): void;
   /** All packets that have arrived since the last call. */
-  receive(): readonly ArpPacket[];
+  receive(): readonly NeighbourPacket[];
   close(): void;
 }
 
@@ -28,7 +30,7 @@ export interface AnnouncerOptions {
   readonly nodeName: string;
   /** The name of the device through which clients reach the address. Undefined if there is none. */
   readonly deviceFor: (address: string) => string | undefined;
-  readonly openDevice: (name: string) => ArpDevice;
+  readonly openDevice: (name: string, family: IpFamily) => NeighbourDevice;
 }
 
 export interface Announcer {
@@ -37,7 +39,9 @@ export interface Announcer {
 
 interface Address {
   readonly service: string;
-  readonly deviceName: string;
+  /** Key of its device. */
+  readonly deviceKey: string;
+  readonly stopListening: () => void;
   /** The node that announces the address. */
   announcer: string;
   state: AddressState;
@@ -60,8 +64,8 @@ class NodeAnnouncer implements Announcer {
   readonly #options: AnnouncerOptions;
   readonly #log: Logger;
   readonly #addresses = new Map<string, Address>();
-  /** By name: those that have addresses. */
-  readonly #devices = new Map<string, ArpDevice>();
+  /** By name and IP family: those that have addresses. */
+  readonly #devices = new Map<string, NeighbourDevice>();
   /** By the address of a node for which this one is the deputy. */
   readonly #machines = new Map<string, MachineWatch>();
   /** Services whose address could not be announced. */
@@ -73,45 +77,50 @@ class NodeAnnouncer implements Announcer {
     this.#options = options;
     this.#log = options.world.log.with({ component: "announcer" });
     this.#unsubscribe = options.services.subscribe(({ type, object }) =>
-      this.#follow(object, type === "deleted" ? undefined : ipOf(object)),
+      this.#follow(object, type === "deleted" ? [] : ipsOf(object)),
     );
   }
 
   stop(): void {
     this.#unsubscribe();
     for (const cancel of this.#timers.values()) cancel();
+    for (const { stopListening } of this.#addresses.values()) stopListening();
     for (const device of this.#devices.values()) device.close();
   }
 
-  #follow(service: Service, ip: string | undefined): void {
+  /** `ips`: at most one of each IP family. */
+  #follow(service: Service, ips: readonly string[]): void {
     const key = keyOf(service);
     const { nodeName } = this.#options;
     const announcers = announcersOf(service);
-    const isWanted = ip !== undefined && announcers.includes(nodeName);
+    const wanted = announcers.includes(nodeName) ? ips : [];
     for (const [present, address] of this.#addresses) {
-      if (address.service === key && !(isWanted && present === ip)) this.#end(present);
+      if (address.service === key && !wanted.includes(present)) this.#end(present);
     }
-    if (!isWanted) return;
     const [announcer = ""] = announcers;
-    try {
-      const address = this.#addresses.get(ip) ?? this.#begin(key, ip, announcer);
-      address.announcer = announcer;
-      this.#happened(ip, { type: "assigned", role: announcer === nodeName ? "announcer" : "deputy" });
-    } catch (error) {
-      this.#log.warn("cannot announce an address", { address: ip, service: key, error });
-      this.#end(ip);
-      this.#failed.add(key);
-      this.#repeatedly(repeatMs, this.#tryAgain);
+    for (const ip of wanted) {
+      try {
+        const address = this.#addresses.get(ip) ?? this.#begin(key, ip, announcer);
+        address.announcer = announcer;
+        this.#happened(ip, { type: "assigned", role: announcer === nodeName ? "announcer" : "deputy" });
+      } catch (error) {
+        this.#log.warn("cannot announce an address", { address: ip, service: key, error });
+        this.#end(ip);
+        this.#failed.add(key);
+        this.#repeatedly(repeatMs, this.#tryAgain);
+      }
     }
   }
 
   #begin(service: string, ip: string, announcer: string): Address {
     const { deviceFor, openDevice } = this.#options;
-    const deviceName = deviceFor(ip);
-    if (deviceName === undefined) throw new Error("no network device leads to it");
-    if (!this.#devices.has(deviceName)) this.#devices.set(deviceName, openDevice(deviceName));
+    const name = deviceFor(ip);
+    if (name === undefined) throw new Error("no network device leads to it");
+    const deviceKey = `${name} ${familyOf(ip)}`;
+    if (!this.#devices.has(deviceKey)) this.#devices.set(deviceKey, openDevice(name, familyOf(ip)));
+    const stopListening = this.#devices.get(deviceKey)!.listenFor(ip);
     const state: AddressState = { role: "deputy", isAnswering: false };
-    const address: Address = { service, deviceName, announcer, state, repeats: 0 };
+    const address: Address = { service, deviceKey, stopListening, announcer, state, repeats: 0 };
     this.#addresses.set(ip, address);
     this.#repeatedly(answerMs, this.#answer);
     this.#repeatedly(questionMs, this.#askMachines);
@@ -120,11 +129,12 @@ class NodeAnnouncer implements Announcer {
   }
 
   #end(ip: string): void {
-    const { deviceName = "" } = this.#addresses.get(ip) ?? {};
+    const { deviceKey = "", stopListening } = this.#addresses.get(ip) ?? {};
+    stopListening?.();
     this.#addresses.delete(ip);
-    if ([...this.#addresses.values()].some((each) => each.deviceName === deviceName)) return;
-    this.#devices.get(deviceName)?.close();
-    this.#devices.delete(deviceName);
+    if ([...this.#addresses.values()].some((each) => each.deviceKey === deviceKey)) return;
+    this.#devices.get(deviceKey)?.close();
+    this.#devices.delete(deviceKey);
   }
 
   /** `claimant`: the hardware address of the other machine that claims the address. */
@@ -136,7 +146,7 @@ class NodeAnnouncer implements Announcer {
     const { service } = address;
     this.#log.info("an address of a load balancer", { address: ip, service, event: event.type, action });
     if (action === "ask") void this.#ask(address);
-    if (action === "return" && claimant) this.#devices.get(address.deviceName)!.send(announcement(ip, claimant));
+    if (action === "return" && claimant) this.#devices.get(address.deviceKey)!.send(announcement(ip, claimant));
     if (action === "announce") {
       address.repeats = repeats;
       this.#announce(ip, address);
@@ -144,7 +154,7 @@ class NodeAnnouncer implements Announcer {
   }
 
   #announce(ip: string, address: Address): void {
-    const device = this.#devices.get(address.deviceName)!;
+    const device = this.#devices.get(address.deviceKey)!;
     address.repeats--;
     device.send(announcement(ip, device.hardwareAddress));
   }
@@ -155,7 +165,7 @@ class NodeAnnouncer implements Announcer {
     }
   };
 
-  #received(packet: ArpPacket, device: ArpDevice): void {
+  #received(packet: NeighbourPacket, device: NeighbourDevice): void {
     const { sender, target, operation } = packet;
     this.#machines.get(sender.address)?.heard(sender.hardwareAddress);
     const isOwn = sender.hardwareAddress.every((byte, index) => byte === device.hardwareAddress[index]);
@@ -170,9 +180,9 @@ class NodeAnnouncer implements Announcer {
   readonly #askMachines = (): void => {
     this.#answer();
     const asked = new Set<string>();
-    for (const [ip, { announcer, deviceName, state }] of this.#addresses) {
-      const device = this.#devices.get(deviceName)!;
-      const machine = internalIpOf(this.#options.nodes.get(announcer));
+    for (const [ip, { announcer, deviceKey, state }] of this.#addresses) {
+      const device = this.#devices.get(deviceKey)!;
+      const machine = internalIpOf(this.#options.nodes.get(announcer), familyOf(ip));
       if (state.role !== "deputy" || machine === undefined) continue;
       // The announcer may be back, and would not hear of its deputy by itself.
       if (state.isAnswering) device.send(question(ip, device.hardwareAddress));
@@ -201,7 +211,7 @@ class NodeAnnouncer implements Announcer {
     try {
       const fieldSelector = `metadata.name=${name}`;
       const { items } = await this.#options.client.list(resourceReferences.services, { namespace, fieldSelector });
-      for (const each of items) this.#follow(each, ipOf(each));
+      for (const each of items) this.#follow(each, ipsOf(each));
     } catch (error) {
       this.#log.debug("another machine claims an address, and the API does not answer", { service, error });
     }
@@ -238,12 +248,13 @@ class NodeAnnouncer implements Announcer {
     this.#failed.clear();
     for (const key of keys) {
       const service = this.#options.services.get(key);
-      if (service) this.#follow(service, ipOf(service));
+      if (service) this.#follow(service, ipsOf(service));
     }
   };
 }
 
-const ipOf = ({ status }: Service): string | undefined => status?.loadBalancer?.ingress?.[0]?.ip;
+const ipsOf = ({ status }: Service): readonly string[] =>
+  (status?.loadBalancer?.ingress ?? []).slice(0, 2).flatMap(({ ip = "" }) => canonicalIp(ip) ?? []);
 
-const internalIpOf = (node: Node | undefined): string | undefined =>
-  node?.status?.addresses?.find(({ type, address }) => type === "InternalIP" && isIpv4(address))?.address;
+const internalIpOf = (node: Node | undefined, family: IpFamily): string | undefined =>
+  node && nodeAddressOf(node, "InternalIP", family);

@@ -1,4 +1,4 @@
-import { ipv4Cidr } from "../../lib/base/index.ts";
+import { cidrOf } from "../../lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
 import type { Service } from "../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
@@ -39,7 +39,7 @@ const zone = createLiveZone({
   endpointSlices,
   domain: "cluster.local",
   address: "10.43.0.10",
-  networks: [ipv4Cidr("10.42.0.0/16"), ipv4Cidr("10.43.0.0/16")],
+  networks: [cidrOf("10.42.0.0/16"), cidrOf("10.43.0.0/16"), cidrOf("fd00::/64")],
 });
 
 /** The answer in one line a record: code, then answers, then `+` additional ones; `soa` when the zone's SOA comes along. */
@@ -61,6 +61,8 @@ function ask(name: string, type: keyof typeof recordTypes): string {
 }
 
 describe("names of the cluster", () => {
+  /** fd00::/124 */
+  const ip6Arpa = `${"0.".repeat(29)}d.f.ip6.arpa`;
   const table: [string, keyof typeof recordTypes, string][] = [
     ["web.default.svc.cluster.local", "A", "NOERROR\nweb.default.svc.cluster.local A 10.43.0.80"],
     ["web.default.svc.cluster.local", "AAAA", "NOERROR\nsoa"],
@@ -109,18 +111,38 @@ describe("names of the cluster", () => {
       "SRV",
       [
         "NOERROR",
-        "_sql._tcp.db.default.svc.cluster.local SRV 0 33 5432 db-0.db.default.svc.cluster.local",
-        "_sql._tcp.db.default.svc.cluster.local SRV 0 33 5432 db-1.db.default.svc.cluster.local",
-        "_sql._tcp.db.default.svc.cluster.local SRV 0 33 5432 10-42-2-10.db.default.svc.cluster.local",
+        "_sql._tcp.db.default.svc.cluster.local SRV 0 25 5432 db-0.db.default.svc.cluster.local",
+        "_sql._tcp.db.default.svc.cluster.local SRV 0 25 5432 db-1.db.default.svc.cluster.local",
+        "_sql._tcp.db.default.svc.cluster.local SRV 0 25 5432 10-42-2-10.db.default.svc.cluster.local",
+        "_sql._tcp.db.default.svc.cluster.local SRV 0 25 5432 fd00--7.db.default.svc.cluster.local",
         "+ db-0.db.default.svc.cluster.local A 10.42.0.7",
         "+ db-1.db.default.svc.cluster.local A 10.42.1.8",
         "+ 10-42-2-10.db.default.svc.cluster.local A 10.42.2.10",
+        "+ fd00--7.db.default.svc.cluster.local AAAA fd00::7",
       ].join("\n"),
     ],
     ["80.0.43.10.in-addr.arpa", "PTR", "NOERROR\n80.0.43.10.in-addr.arpa PTR web.default.svc.cluster.local"],
     ["7.0.42.10.in-addr.arpa", "PTR", "NOERROR\n7.0.42.10.in-addr.arpa PTR db-0.db.default.svc.cluster.local"],
     ["5.0.42.10.in-addr.arpa", "PTR", "NXDOMAIN\nsoa"],
     ["1.1.168.192.in-addr.arpa", "PTR", "forward"],
+    ["dual.default.svc.cluster.local", "AAAA", "NOERROR\ndual.default.svc.cluster.local AAAA fd00::1"],
+    ["fd00--7.db.default.svc.cluster.local", "AAAA", "NOERROR\nfd00--7.db.default.svc.cluster.local AAAA fd00::7"],
+    ["fd00--5.default.pod.cluster.local", "AAAA", "NOERROR\nfd00--5.default.pod.cluster.local AAAA fd00::5"],
+    [
+      "dual.default.svc.cluster.local",
+      "SRV",
+      [
+        "NOERROR",
+        "dual.default.svc.cluster.local SRV 0 100 80 dual.default.svc.cluster.local",
+        "+ dual.default.svc.cluster.local AAAA fd00::1",
+        "+ dual.default.svc.cluster.local A 10.43.0.99",
+      ].join("\n"),
+    ],
+    [`1.${ip6Arpa}`, "PTR", `NOERROR\n1.${ip6Arpa} PTR dual.default.svc.cluster.local`],
+    [`7.${ip6Arpa}`, "PTR", `NOERROR\n7.${ip6Arpa} PTR fd00--7.db.default.svc.cluster.local`],
+    [`8.${ip6Arpa}`, "PTR", "NXDOMAIN\nsoa"],
+    [`x.${ip6Arpa}`, "PTR", "forward"],
+    [ip6Arpa, "PTR", "forward"],
     ["example.com", "A", "forward"],
     ["xcluster.local", "A", "forward"],
     ["", "NS", "forward"],

@@ -7,12 +7,15 @@
  *   _<port>._<protocol>.<service>.<ns>.svc…  SRV: port and target; for headless Services one for each endpoint
  *   <a-b-c-d>.<ns>.pod.<domain>              A: the address itself
  *   <d.c.b.a>.in-addr.arpa                   PTR: the Service of a cluster IP, the host name of a headless endpoint
+ *   <32 digits>.ip6.arpa                     PTR: the same for IPv6
  *
- * A name that exists has an empty answer for types that it lacks, above all AAAA. A name that does not exist is
+ * Where A stands, IPv6 addresses yield AAAA. In names they have dashes for colons.
+ *
+ * A name that exists has an empty answer for types that it lacks. A name that does not exist is
  * NXDOMAIN. Both answers carry the SOA, so that resolvers may cache them. With `ndots:5` a pod asks for five names that
  * do not exist before the right one; those questions must not leave this machine.
  */
-import { ipv4CidrContains, isIpv4, parseIpv4, type Ipv4Cidr } from "../../lib/base/index.ts";
+import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "../../lib/base/index.ts";
 import type { Service } from "../../api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "../../api/types/discovery.v1.ts";
 import { recordTypes, type Answer, type DnsRecord } from "./wire.ts";
@@ -26,7 +29,7 @@ export interface Zone {
   /** Address of this server, for the zone's NS record. */
   readonly address: string;
   /** Networks of the cluster. Reverse names of all their addresses belong to the zone and are never forwarded. */
-  readonly networks: readonly Ipv4Cidr[];
+  readonly networks: readonly Cidr[];
   service(key: string): Service | undefined;
   slices(serviceKey: string): readonly EndpointSlice[];
   hasNamespace(namespace: string): boolean;
@@ -48,7 +51,6 @@ export interface NameAndType {
 }
 
 const specificationVersion = "1.1.0";
-const reverseSuffix = ".in-addr.arpa";
 const forward: Resolution = { type: "forward" };
 
 /** The same question gives the same answer; order of addresses follows the slices. */
@@ -58,8 +60,21 @@ export function resolveName(question: NameAndType, zone: Zone): Resolution {
   if (name.endsWith(`.${zone.domain}`)) {
     return below(name.slice(0, -zone.domain.length - 1).split("."), question, zone);
   }
-  if (name.endsWith(reverseSuffix)) return reverse(question, zone);
-  return forward;
+  const address = reversedAddress(name);
+  return address === undefined ? forward : reverse(address, question, zone);
+}
+
+/** The address that a name below `in-addr.arpa` or `ip6.arpa` stands for (RFC 1035 §3.5, RFC 3596 §2.5). */
+export function reversedAddress(name: string): string | undefined {
+  if (!name.endsWith(".arpa")) return undefined;
+  const [, zone, ...parts] = name.split(".").reverse();
+  if (zone === "in-addr") return parseIp(parts.join("."))?.family === "IPv4" ? parts.join(".") : undefined;
+  const isComplete = zone === "ip6" && parts.length === 32 && parts.every((digit) => /^[0-9a-f]$/.test(digit));
+  return isComplete ? formatIpBytes(Uint8Array.fromHex(parts.join(""))) : undefined;
+}
+
+function addressRecord(name: string, address: string, { ttl }: Zone): DnsRecord {
+  return { name, ttl, type: familyOf(address) === "IPv4" ? "A" : "AAAA", address };
 }
 
 function apex(question: NameAndType, zone: Zone): Resolution {
@@ -78,7 +93,7 @@ function below(labels: readonly string[], question: NameAndType, zone: Zone): Re
   if (name === `dns-version.${zone.domain}`) {
     return found([{ name, ttl, type: "TXT", text: specificationVersion }], question, zone);
   }
-  if (name === serverName(zone)) return found([{ name, ttl, type: "A", address: zone.address }], question, zone);
+  if (name === serverName(zone)) return found([addressRecord(name, zone.address, zone)], question, zone);
   if (name === `dns.${zone.domain}`) return found([], question, zone);
   return absent(zone);
 }
@@ -124,7 +139,7 @@ function wholeService(owner: Owner): Resolution {
     ? readyEndpoints(owner.slices).map((endpoint) => endpoint.addresses[0] ?? "")
     : clusterIps(service);
   const { name } = question;
-  const records = [...new Set(addresses)].map((address): DnsRecord => ({ name, ttl: zone.ttl, type: "A", address }));
+  const records = [...new Set(addresses)].map((address) => addressRecord(name, address, zone));
   return found(records, question, zone);
 }
 
@@ -134,7 +149,7 @@ function oneHost(owner: Owner, host: string): Resolution {
   if (!isHeadless(owner.service)) return absent(zone);
   const records = readyEndpoints(owner.slices)
     .filter((endpoint) => hostNameOf(endpoint) === host)
-    .map((endpoint): DnsRecord => ({ name, ttl: zone.ttl, type: "A", address: endpoint.addresses[0] ?? "" }));
+    .map((endpoint) => addressRecord(name, endpoint.addresses[0] ?? "", zone));
   return records.length === 0 ? absent(zone) : found(records, question, zone);
 }
 
@@ -184,14 +199,12 @@ function withTargets(
   question: NameAndType,
   zone: Zone,
 ): Resolution {
-  const answer = found(
-    parts.map((part) => part.record),
-    question,
-    zone,
-  );
+  // A target with two IP families is in two parts.
+  const records = new Map(parts.map(({ record }) => [`${record.port} ${record.target}`, record]));
+  const answer = found([...records.values()], question, zone);
   if (answer.type !== "answer" || answer.answers.length === 0) return answer;
-  const targets = new Map(parts.map(({ record, address }) => [record.target, address]));
-  const additional = [...targets].map(([name, address]): DnsRecord => ({ name, ttl: zone.ttl, type: "A", address }));
+  const targets = new Map(parts.map((part) => [`${part.address} ${part.record.target}`, part]));
+  const additional = Array.from(targets.values(), ({ record, address }) => addressRecord(record.target, address, zone));
   return { ...answer, additional };
 }
 
@@ -212,16 +225,12 @@ function podName(labels: readonly string[], question: NameAndType, zone: Zone): 
   if (namespace === undefined) return found([], question, zone);
   if (labels.length > 2) return absent(zone);
   if (labels.length === 1) return found([], question, zone);
-  const address = (labels[0] ?? "").replaceAll("-", ".");
-  if (!isIpv4(address)) return absent(zone);
-  return found([{ name, ttl: zone.ttl, type: "A", address }], question, zone);
+  const address = [".", ":"].map((mark) => labels[0]!.replaceAll("-", mark)).find(isIp);
+  return address === undefined ? absent(zone) : found([addressRecord(name, address, zone)], question, zone);
 }
 
-function reverse(question: NameAndType, zone: Zone): Resolution {
+function reverse(address: string, question: NameAndType, zone: Zone): Resolution {
   const { name } = question;
-  const address = name.slice(0, -reverseSuffix.length).split(".").reverse().join(".");
-  const number = parseIpv4(address);
-  if (number === undefined) return forward;
   const ttl = zone.ttl;
   const targets = [
     ...zone.servicesAt(address).map((service) => serviceHost(service, zone)),
@@ -229,7 +238,7 @@ function reverse(question: NameAndType, zone: Zone): Resolution {
   ];
   const records = [...new Set(targets)].map((target): DnsRecord => ({ name, ttl, type: "PTR", target }));
   if (records.length > 0) return found(records, question, zone);
-  return zone.networks.some((network) => ipv4CidrContains(network, number)) ? absent(zone) : forward;
+  return zone.networks.some((network) => cidrHas(network, address)) ? absent(zone) : forward;
 }
 
 /** Host names of an endpoint. Only endpoints of headless Services have one. */
@@ -237,7 +246,7 @@ function endpointHosts(slice: EndpointSlice, address: string, zone: Zone): strin
   const service = zone.service(`${slice.metadata.namespace}/${slice.metadata.labels?.[serviceNameLabel]}`);
   if (service === undefined || !isHeadless(service)) return [];
   return readyEndpoints([slice])
-    .filter((endpoint) => endpoint.addresses[0] === address)
+    .filter((endpoint) => canonicalIp(endpoint.addresses[0] ?? "") === address)
     .map((endpoint) => `${hostNameOf(endpoint)}.${serviceHost(service, zone)}`);
 }
 
@@ -249,7 +258,7 @@ function isHeadless(service: Service): boolean {
 
 export function clusterIps(service: Service): string[] {
   const { clusterIP = "", clusterIPs = [] } = service.spec ?? {};
-  return (clusterIPs.length > 0 ? clusterIPs : [clusterIP]).filter(isIpv4);
+  return (clusterIPs.length > 0 ? clusterIPs : [clusterIP]).filter(isIp);
 }
 
 function slicePorts(owner: Owner): { name: string; protocol: string }[] {
@@ -260,13 +269,13 @@ function slicePorts(owner: Owner): { name: string; protocol: string }[] {
 
 function readyEndpoints(slices: readonly EndpointSlice[]): Endpoint[] {
   return slices
-    .filter((slice) => slice.addressType === "IPv4")
+    .filter((slice) => slice.addressType !== "FQDN")
     .flatMap((slice) => slice.endpoints ?? [])
-    .filter((endpoint) => endpoint.conditions?.ready !== false && isIpv4(endpoint.addresses[0] ?? ""));
+    .filter((endpoint) => endpoint.conditions?.ready !== false && isIp(endpoint.addresses[0] ?? ""));
 }
 
 function hostNameOf(endpoint: Endpoint): string {
-  return endpoint.hostname || (endpoint.addresses[0] ?? "").replaceAll(".", "-");
+  return endpoint.hostname || (endpoint.addresses[0] ?? "").toLowerCase().replaceAll(/[.:]/g, "-");
 }
 
 function serviceHost(service: Service, zone: Zone): string {

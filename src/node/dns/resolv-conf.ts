@@ -1,4 +1,4 @@
-import { isIpv4 } from "../../lib/base/index.ts";
+import { isIp } from "../../lib/base/index.ts";
 /** /etc/resolv.conf (resolv.conf(5)). Pure. */
 
 /** Name servers in order, without those in `skip`; at most three, as resolvers have it. */
@@ -8,7 +8,7 @@ export function nameServers(text: string, skip: ReadonlySet<string>): string[] {
       .replace(/[#;].*/, "")
       .trim()
       .split(/\s+/);
-    return keyword === "nameserver" && (isIpv4(address) || address.includes(":")) ? [address] : [];
+    return keyword === "nameserver" && (isIp(address) || address.includes(":")) ? [address] : [];
   });
   return [...new Set(servers)].filter((server) => !skip.has(server)).slice(0, 3);
 }

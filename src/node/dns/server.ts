@@ -2,9 +2,8 @@
  * Answers DNS messages: cluster names at once, other names through the host's name servers. It has no sockets:
  * listeners pass messages and a function to reply.
  */
-import { ipv4CidrContains, parseIpv4 } from "../../lib/base/index.ts";
-import type { World } from "../../lib/base/index.ts";
-import { resolveName } from "./answers.ts";
+import { cidrHas, type World } from "../../lib/base/index.ts";
+import { resolveName, reversedAddress } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
 import {
   AnswerEncoder,
@@ -130,9 +129,8 @@ export class DnsServer {
   #isOurs(name: string): boolean {
     const { domain, networks } = this.#options.zone;
     if (name === domain || name.endsWith(`.${domain}`)) return true;
-    const reversed = /^(.+)\.in-addr\.arpa$/.exec(name)?.[1];
-    const address = reversed === undefined ? undefined : parseIpv4(reversed.split(".").reverse().join("."));
-    return address !== undefined && networks.some((network) => ipv4CidrContains(network, address));
+    const address = reversedAddress(name);
+    return address !== undefined && networks.some((network) => cidrHas(network, address));
   }
 
   /** Rotates the addresses, because clients take the first one. */

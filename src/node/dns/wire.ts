@@ -2,6 +2,7 @@
  * Codec for DNS messages (RFC 1035, 2782, 6891). It reads queries, and of answers the header, question and lifetimes;
  * it writes answers. Every lookup of every pod passes here, and this codec takes half the time of a general one. Pure.
  */
+import { ipBytes } from "../../lib/base/index.ts";
 
 export const recordTypes = {
   A: 1,
@@ -46,7 +47,7 @@ export interface Query {
 }
 
 export type DnsRecord = { readonly name: string; readonly ttl: number } & (
-  | { readonly type: "A"; readonly address: string }
+  | { readonly type: "A" | "AAAA"; readonly address: string }
   | { readonly type: "CNAME" | "NS" | "PTR"; readonly target: string }
   | {
       readonly type: "SRV";
@@ -275,6 +276,9 @@ export class AnswerEncoder {
         this.#u8(octet);
         return;
       }
+      case "AAAA":
+        for (const each of ipBytes(record.address)) this.#u8(each);
+        return;
       case "CNAME":
       case "NS":
       case "PTR":

@@ -1,8 +1,7 @@
 /** The cluster's zone, read from informers. */
-import { type Ipv4Cidr } from "../../lib/base/index.ts";
+import { canonicalIp, type Cidr, type Clock } from "../../lib/base/index.ts";
 import type { Service } from "../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Clock } from "../../lib/base/index.ts";
 import type { Informer } from "../../api/client/index.ts";
 import { clusterIps, serviceNameLabel, type Zone } from "./answers.ts";
 
@@ -12,7 +11,7 @@ export interface LiveZoneOptions {
   readonly endpointSlices: Informer<EndpointSlice>;
   readonly domain: string;
   readonly address: string;
-  readonly networks: readonly Ipv4Cidr[];
+  readonly networks: readonly Cidr[];
 }
 
 /** Short, so that clients notice new endpoints of a headless Service during a roll-out. */
@@ -32,7 +31,9 @@ export function createLiveZone(options: LiveZoneOptions): LiveZone {
     const name = slice.metadata.labels?.[serviceNameLabel];
     return name === undefined ? [] : [`${slice.metadata.namespace}/${name}`];
   });
-  endpointSlices.addIndex("address", (slice) => (slice.endpoints ?? []).map((each) => each.addresses[0] ?? ""));
+  endpointSlices.addIndex("address", (slice) =>
+    (slice.endpoints ?? []).map((each) => canonicalIp(each.addresses[0] ?? "") ?? ""),
+  );
   services.addIndex("clusterIP", clusterIps);
   const perNamespace = new Map<string, number>();
   function count(service: Service, step: 1 | -1): void {

@@ -1,5 +1,5 @@
 /** Asks the kubelet of another node for blobs, with mutual TLS. Edge file. */
-import { type Clock, within } from "../../lib/base/index.ts";
+import { type Clock, joinHostPort, within } from "../../lib/base/index.ts";
 import { type BlobSource, download } from "../runtime/images/index.ts";
 import { RuntimeError } from "../runtime/index.ts";
 import type { Peer } from "./plan.ts";
@@ -20,7 +20,7 @@ export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, t
     name: `node ${nodeName}`,
     async open(digest, bytesMax) {
       const giveUp = new AbortController();
-      const url = `https://${address.includes(":") ? `[${address}]` : address}:${port}/images/blobs/${digest}`;
+      const url = `https://${joinHostPort(address, port)}/images/blobs/${digest}`;
       // A redirect would let a stolen node send this node's certificate to another kubelet.
       const result = fetch(url, {
         ...{ redirect: "manual", decompress: false, signal: giveUp.signal },

@@ -1,5 +1,5 @@
 /** One line of JSON for each request. Requests never wait for the log: lines are lost while it is too slow. */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import { type Cancel, joinHostPort, type World } from "../../lib/base/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
 export interface AccessLogOutput {
@@ -78,7 +78,7 @@ function lineOf(record: RequestRecord, nowMs: number): string {
     receivedBytes,
     sentBytes,
     route: record.owner,
-    endpoint: endpoint && `${endpoint.address}:${endpoint.port}`,
+    endpoint: endpoint && joinHostPort(endpoint.address, endpoint.port),
     userAgent: head.headers.find(([name]) => name === "user-agent")?.[1],
   });
 }

@@ -1,1 +1,1 @@
-export type { AttachRequest, PodNetwork } from "./types.ts";
+export type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";

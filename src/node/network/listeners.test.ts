@@ -11,7 +11,8 @@ test("reads the kernel's tables of sockets", () => {
    1: 0000000000000000FFFF00000100007F:0017 00000000000000000000000000000000:0000 0A
    2: 00000000000000000000000001000000:0018 00000000000000000000000000000000:0000 0A`;
   expect(parseListeners("tcp", table6)).toEqual([
-    { address: "0.0.0.0", port: 22 },
+    { address: "::", port: 22 },
     { address: "127.0.0.1", port: 23 },
+    { address: "::1", port: 24 },
   ]);
 });

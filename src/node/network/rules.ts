@@ -1,6 +1,17 @@
-/** The pod network's own nf_tables table: masquerading, host ports and the loopback guard. Pure: builds batches. */
-import { ipv4Bytes, type Ipv4Cidr, ipv4CidrContains, ipv4Number } from "../../lib/base/index.ts";
-import { nft, NftBatch, type Element } from "../../lib/netlink/index.ts";
+/** The pod network's nf_tables table of one IP family: masquerading, host ports and the guard. Pure: builds batches. */
+import {
+  anyAddress,
+  canonicalIp,
+  type Cidr,
+  cidrHas,
+  cidrOf,
+  concatBytes,
+  familyOf,
+  ipBytes,
+  ipFamilies,
+  type IpFamily,
+} from "../../lib/base/index.ts";
+import { nft, NftBatch, type Element, type Expression } from "../../lib/netlink/index.ts";
 import type { Reservation } from "./edge/pool.ts";
 import type { Listener } from "./listeners.ts";
 
@@ -10,9 +21,9 @@ export interface NetworkRules {
   readonly table: string;
   /** Prefix of the names of the pods' devices on the host. */
   readonly devicePrefix: string;
-  readonly podCidr: Ipv4Cidr;
+  readonly podCidr: Cidr;
   /** Pod CIDR of the cluster. Traffic inside it keeps its source address. */
-  readonly clusterCidr: Ipv4Cidr;
+  readonly clusterCidr: Cidr;
   readonly reserved?: Reserved | undefined;
 }
 
@@ -21,18 +32,18 @@ export interface Reserved {
   /** The node's own TCP ports. */
   readonly ports: readonly number[];
   /** The node has some addresses of Services, such as that of the DNS. */
-  readonly serviceCidr: Ipv4Cidr;
+  readonly serviceCidrs: readonly Cidr[];
 }
 
 const sets = { hostPorts: "host-ports", hairpin: "hairpin" } as const;
-const loopback: Pick<Ipv4Cidr, "network" | "prefixLength"> = { network: ipv4Number("127.0.0.0"), prefixLength: 8 };
-const anyAddress = new Uint8Array(4);
+const loopback = { IPv4: cidrOf("127.0.0.0/8"), IPv6: cidrOf("::1/128") } as const;
 const protocols = { TCP: 6, UDP: 17 } as const;
 
 /** A new table. */
 export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservation>): NftBatch {
-  const { table, devicePrefix } = rules;
-  const batch = new NftBatch().addTable(table);
+  const { table, devicePrefix, podCidr, clusterCidr } = rules;
+  const { family } = podCidr;
+  const batch = new NftBatch(family).addTable(table);
   batch.addSet(table, sets.hostPorts, { key: ["address", "protocol", "port"], data: ["address", "port"] });
   batch.addSet(table, sets.hairpin, { key: ["address", "address"] });
   batch.addChain(table, "guard", { type: "filter", hook: "prerouting", priority: -300 });
@@ -40,63 +51,66 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
   batch.addChain(table, "output", { type: "nat", hook: "output", priority: -101 });
   batch.addChain(table, "postrouting", { type: "nat", hook: "postrouting", priority: 101 });
 
-  // A pod must not reach this machine's loopback (127.0.0.0/8), which route_localnet alone would allow.
-  const guarded = [nft.loadMeta("iifname", 8), nft.nameMatches(8, devicePrefix, { exact: false })];
-  batch.addRule(table, "guard", [
-    ...guarded,
-    nft.loadDestinationAddress(8),
-    ...nft.inNetwork(8, "==", loopback),
-    nft.verdict({ type: "drop" }),
-  ]);
-  // The author of a pod chooses `hostIP`, which must not take the traffic of others.
-  const toNode = [
-    ...nft.isLocalAddress("destination", "==", 8),
-    nft.loadDestinationAddress(8),
-    ...(rules.reserved ? nft.inNetwork(8, "!=", rules.reserved.serviceCidr) : []),
-  ];
-  for (const chain of ["prerouting", "output"]) {
-    batch.addRule(table, chain, [...toNode, nft.loadDestinationAddress(8), ...toHostPort]);
-    batch.addRule(table, chain, [...toNode, nft.immediate(8, anyAddress), ...toHostPort]);
-  }
-  batch.addRule(table, "postrouting", [
-    ...nft.connectionIs("status", nft.ctStatus.dnat, 8),
-    nft.loadSourceAddress(8),
-    nft.loadDestinationAddress(9),
-    nft.lookup({ set: sets.hairpin, key: 8 }),
-    nft.masquerade(),
-  ]);
-  batch.addRule(table, "postrouting", [
-    nft.loadMeta("oifname", 8),
+  const isPodDevice = (key: "iifname" | "oifname") => [
+    nft.loadMeta(key, 8),
     nft.nameMatches(8, devicePrefix, { exact: false }),
-    nft.loadSourceAddress(8),
-    ...nft.inNetwork(8, "==", loopback),
-    nft.masquerade(),
-  ]);
-  batch.addRule(table, "postrouting", [
-    nft.loadSourceAddress(8),
-    ...nft.inNetwork(8, "==", rules.podCidr),
-    nft.loadDestinationAddress(8),
-    ...nft.inNetwork(8, "!=", rules.clusterCidr),
-    nft.masquerade(),
-  ]);
+  ];
+  // IPv4: route_localnet would let a pod reach this machine's loopback. IPv6 has no such setting, and no rp_filter either.
+  const isForbidden = family === "IPv4" ? nft.inNetwork("destination", "==", loopback.IPv4) : nft.hasForeignSource(8);
+  batch.addRule(table, "guard", [...isPodDevice("iifname"), ...isForbidden, nft.verdict({ type: "drop" })]);
+  for (const chain of ["prerouting", "output"]) {
+    for (const rule of hostPortRules(rules)) batch.addRule(table, chain, rule);
+  }
+  const masquerade = (...when: readonly Expression[]) =>
+    batch.addRule(table, "postrouting", [...when, nft.masquerade()]);
+  masquerade(
+    ...nft.connectionIs("status", nft.ctStatus.dnat, 8),
+    nft.loadAddress(family, "source", 8),
+    nft.loadAddress(family, "destination", 8 + nft.addressRegisters(family)),
+    nft.lookup({ set: sets.hairpin, key: 8 }),
+  );
+  masquerade(...isPodDevice("oifname"), ...nft.inNetwork("source", "==", loopback[family]));
+  masquerade(...nft.inNetwork("source", "==", podCidr), ...nft.inNetwork("destination", "!=", clusterCidr));
   for (const reservation of reservations) addHostPorts(batch, rules, reservation);
   return batch;
 }
 
+/** One rule for host ports of a certain address, and one for those of all addresses. */
+function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonly Expression[][] {
+  const excluded = (reserved?.serviceCidrs ?? []).filter((range) => range.family === family);
+  // The kernel sends no packet from ::1 to another device, so a connection would hang instead of being refused.
+  if (family === "IPv6") excluded.push(loopback.IPv6);
+  // The author of a pod chooses `hostIP`, which must not take the traffic of others.
+  const toNode = [
+    ...nft.isLocalAddress("destination", "==", 8),
+    ...excluded.flatMap((range) => nft.inNetwork("destination", "!=", range)),
+  ];
+  const next = 8 + nft.addressRegisters(family);
+  // The registers hold address, protocol and port, and afterwards the pod's address and port.
+  const toPod = [
+    nft.loadMeta("l4proto", next),
+    nft.loadDestinationPort(next + 1),
+    nft.lookup({ set: sets.hostPorts, key: 8, into: 8 }),
+    nft.destinationNat(family, { address: 8, port: next }),
+  ];
+  const addresses = [nft.loadAddress(family, "destination", 8), nft.immediate(8, ipBytes(anyAddress[family]))];
+  return addresses.map((address) => [...toNode, address, ...toPod]);
+}
+
 /** Existing elements stay as they are. */
 export function addHostPorts(batch: NftBatch, { table, reserved }: NetworkRules, reservation: Reservation): void {
-  const elements = hostPortElements(reservation, reserved);
+  const elements = hostPortElements(reservation, batch.family, reserved);
   if (elements.length === 0) return;
   batch.addElements(table, sets.hostPorts, elements);
-  batch.addElements(table, sets.hairpin, [hairpinElement(reservation)]);
+  batch.addElements(table, sets.hairpin, [hairpinElement(reservation, batch.family)]);
 }
 
 /** Fails with ENOENT when an element is missing. */
 export function removeHostPorts(batch: NftBatch, { table, reserved }: NetworkRules, reservation: Reservation): void {
-  const elements = hostPortElements(reservation, reserved);
+  const elements = hostPortElements(reservation, batch.family, reserved);
   if (elements.length === 0) return;
   batch.deleteElements(table, sets.hostPorts, elements);
-  batch.deleteElements(table, sets.hairpin, [hairpinElement(reservation)]);
+  batch.deleteElements(table, sets.hairpin, [hairpinElement(reservation, batch.family)]);
 }
 
 /** The first mapping of `wanted` whose host port is reserved by another sandbox. */
@@ -108,9 +122,7 @@ export function hostPortConflict(
     for (const taken of portMappings) {
       const clash = wanted.find(
         (each) =>
-          each.protocol === taken.protocol &&
-          each.hostPort === taken.hostPort &&
-          (isAny(each.hostIp) || isAny(taken.hostIp) || each.hostIp === taken.hostIp),
+          each.protocol === taken.protocol && each.hostPort === taken.hostPort && overlap(each.hostIp, taken.hostIp),
       );
       if (clash !== undefined) return clash;
     }
@@ -126,44 +138,46 @@ export function isTaken(
 ): boolean {
   return listeners.some(({ address, port }) => {
     if (port !== hostPort) return false;
-    if (reserved && ipv4CidrContains(reserved.serviceCidr, ipv4Number(address))) return false;
-    return isAny(hostIp) || isAny(address) || hostIp === address;
+    if (reserved?.serviceCidrs.some((range) => cidrHas(range, address))) return false;
+    return overlap(hostIp, address === anyAddress.IPv6 ? "" : address);
   });
 }
 
-/** Registers 8.. hold address, protocol and port; so do 12 and 13 the pod's address and port afterwards. */
-const toHostPort = [
-  nft.loadMeta("l4proto", 9),
-  nft.loadDestinationPort(10),
-  nft.lookup({ set: sets.hostPorts, key: 8, into: 12 }),
-  nft.destinationNat({ address: 12, port: 13 }),
-];
+/** The address of this family that a `hostIP` stands for. An empty one stands for all addresses of both families. */
+function hostAddress(hostIp: string, family: IpFamily): string | undefined {
+  if (hostIp === "") return anyAddress[family];
+  return familyOf(hostIp) === family ? canonicalIp(hostIp) : undefined;
+}
 
-const isAny = (hostIp: string): boolean => hostIp === "" || hostIp === "0.0.0.0" || hostIp === "::";
+const overlap = (a: string, b: string): boolean =>
+  ipFamilies.some((family) => {
+    const both = [hostAddress(a, family), hostAddress(b, family)];
+    return !both.includes(undefined) && (both[0] === both[1] || both.includes(anyAddress[family]));
+  });
 
 export const isReserved = ({ protocol, hostPort }: PortMapping, reserved: Reserved | undefined): boolean =>
   protocol === "TCP" && reserved?.ports.includes(hostPort) === true;
 
 /** Pods that an earlier version has started can have reserved ports. */
-function hostPortElements(reservation: Reservation, reserved: Reserved | undefined): Element[] {
-  const mappings = reservation.portMappings.filter((mapping) => !isReserved(mapping, reserved));
-  return mappings.map((mapping) => {
-    const address = isAny(mapping.hostIp) ? anyAddress : ipv4Bytes(mapping.hostIp);
+function hostPortElements(reservation: Reservation, family: IpFamily, reserved: Reserved | undefined): Element[] {
+  const pod = addressOf(reservation, family);
+  return reservation.portMappings.flatMap((mapping) => {
+    const address = hostAddress(mapping.hostIp, family);
+    if (pod === undefined || address === undefined || isReserved(mapping, reserved)) return [];
     return {
-      key: Uint8Array.of(...address, protocols[mapping.protocol], 0, 0, 0, ...portPart(mapping.hostPort)),
-      data: Uint8Array.of(...addressPart(reservation.address), ...portPart(mapping.containerPort)),
+      key: Uint8Array.of(...ipBytes(address), protocols[mapping.protocol], 0, 0, 0, ...portPart(mapping.hostPort)),
+      data: Uint8Array.of(...ipBytes(pod), ...portPart(mapping.containerPort)),
     };
   });
 }
 
-function hairpinElement(reservation: Reservation): Element {
-  const address = addressPart(reservation.address);
-  return { key: Uint8Array.of(...address, ...address) };
+function hairpinElement(reservation: Reservation, family: IpFamily): Element {
+  const address = ipBytes(addressOf(reservation, family)!);
+  return { key: concatBytes([address, address]) };
 }
 
-function addressPart(value: number): number[] {
-  return [value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255];
-}
+const addressOf = ({ addresses }: Reservation, family: IpFamily): string | undefined =>
+  addresses.find((address) => familyOf(address) === family);
 
 function portPart(port: number): number[] {
   return [port >> 8, port & 255, 0, 0];

@@ -2,7 +2,7 @@
 export interface PodNetwork {
   /** Prepares the node (forwarding, addresses); rejects with a message that says what to do. Idempotent. */
   start(): Promise<void>;
-  /** Connects a network namespace and allocates its address. Idempotent for the same sandbox. */
+  /** Connects a network namespace and allocates its address of each IP family. Idempotent for the same sandbox. */
   attach(request: AttachRequest): Promise<{ readonly ips: readonly string[] }>;
   /** Releases address and devices. Succeeds when nothing is there. */
   detach(sandboxId: string): Promise<void>;
@@ -26,4 +26,15 @@ export interface AttachRequest {
     readonly hostPort: number;
     readonly hostIp: string;
   }[];
+}
+
+/** One range of pod addresses of another node, and the way to it. */
+export interface PeerNode {
+  readonly podCidr: string;
+  /** The first of the node's ranges. Default: `podCidr`. */
+  readonly firstPodCidr?: string;
+  /** Of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
+  readonly address: string;
+  /** The address by which the other machine knows this one. Default: the kernel's choice. */
+  readonly source?: string;
 }

@@ -3,7 +3,7 @@ import { keyOf } from "../../api/index.ts";
 import type { Node, Pod } from "../../api/types/core.v1.ts";
 import { type Client, createInformer, type Informer, resourceReferences } from "../../api/client/index.ts";
 import type { NetworkPolicy } from "../../api/types/networking.v1.ts";
-import { ApplyLoop, equalJson, formatIp, type IpFamily, parseCidr, type World } from "../../lib/base/index.ts";
+import { addressAt, ApplyLoop, equalJson, networkOf, parseCidr, type World } from "../../lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
 import { ofFamily, podFactsOf, slimPod } from "./pod-facts.ts";
 import type { PolicyTable } from "./policy-table.ts";
@@ -15,7 +15,8 @@ export interface EnforcerOptions {
   /** Has its first list. */
   readonly policies: Informer<NetworkPolicy>;
   readonly nodes: Informer<Node>;
-  readonly table: PolicyTable;
+  /** One for each IP family of the cluster. */
+  readonly tables: readonly PolicyTable[];
   /** Something has changed that `hasPod` depends on. */
   readonly onChange: () => void;
 }
@@ -24,25 +25,27 @@ export interface EnforcerOptions {
 const verifyMs = 1_000;
 
 export class Enforcer {
-  readonly #planner: PolicyPlanner;
-  readonly #family: IpFamily;
+  readonly #planners: readonly PolicyPlanner[];
   readonly #loop: ApplyLoop;
   readonly #stops: readonly (() => void)[];
 
   constructor(options: EnforcerOptions) {
-    const { world, client, nodeName, policies, nodes, table, onChange } = options;
-    const { family } = table;
-    const planner = new PolicyPlanner(family);
-    this.#planner = planner;
-    this.#family = family;
+    const { world, client, nodeName, policies, nodes, tables, onChange } = options;
+    const planners = tables.map(({ family }) => new PolicyPlanner(family));
+    this.#planners = planners;
     const pods = createInformer({ world, client, resource: resourceReferences.pods, transform: slimPod });
     const namespaces = createInformer({ world, client, resource: resourceReferences.namespaces, metadataOnly: true });
     this.#loop = new ApplyLoop({
       world,
       log: world.log.with({ component: "network-policies" }),
       what: "the rules of NetworkPolicies",
-      apply: (everything) => (everything ? table.replace(planner.takeAll()) : table.update(planner.takeChange())),
-      isIntact: () => table.isIntact(),
+      apply(everything) {
+        for (const [index, table] of tables.entries()) {
+          if (everything) table.replace(planners[index]!.takeAll());
+          else table.update(planners[index]!.takeChange());
+        }
+      },
+      isIntact: () => tables.every((table) => table.isIntact()),
       verifyMs,
     });
     const changed = (): void => {
@@ -53,22 +56,26 @@ export class Enforcer {
     this.#stops = [
       policies.subscribe(({ type, object }) => {
         const { namespace = "", name = "" } = object.metadata;
-        planner.setPolicy(namespace, name, type === "deleted" ? undefined : object);
+        for (const planner of planners) planner.setPolicy(namespace, name, type === "deleted" ? undefined : object);
         changed();
       }),
       namespaces.subscribe(({ type, object: { metadata } }) => {
-        planner.setNamespace(metadata.name!, type === "deleted" ? undefined : (metadata.labels ?? {}));
+        const labels = type === "deleted" ? undefined : (metadata.labels ?? {});
+        for (const planner of planners) planner.setNamespace(metadata.name!, labels);
         changed();
       }),
       pods.subscribe(({ type, object }) => {
-        const facts = podFactsOf(object, { nodeName, family });
-        if (type === "deleted") planner.deletePod(facts);
-        else planner.setPod(facts);
+        for (const planner of planners) {
+          const facts = podFactsOf(object, { nodeName, family: planner.family });
+          if (type === "deleted") planner.deletePod(facts);
+          else planner.setPod(facts);
+        }
         changed();
       }),
       nodes.subscribe((change) => {
         if (change.type === "updated" && equalJson(change.old.spec?.podCIDRs, change.object.spec?.podCIDRs)) return;
-        planner.setNodes(new Set(ofFamily([...nodes.list()].flatMap(addressesOf), family)));
+        const addresses = [...nodes.list()].flatMap(addressesOf);
+        for (const planner of planners) planner.setNodes(new Set(ofFamily(addresses, planner.family)));
         changed();
       }),
       () => pods.stop(),
@@ -81,8 +88,10 @@ export class Enforcer {
 
   /** Whether the rules know the pod by these addresses, or will with the next change. */
   hasPod(pod: Pod, addresses: readonly string[]): boolean {
-    const known = this.#planner.pod(pod.metadata.namespace ?? "", keyOf(pod))?.addresses ?? [];
-    return ofFamily(addresses, this.#family).every((address) => known.includes(address));
+    return this.#planners.every((planner) => {
+      const known = planner.pod(pod.metadata.namespace ?? "", keyOf(pod))?.addresses ?? [];
+      return ofFamily(addresses, planner.family).every((address) => known.includes(address));
+    });
   }
 
   /** Resolves when all changes so far are in force. */
@@ -100,5 +109,5 @@ export class Enforcer {
 /** A node reaches pods from the first address of its own range, as `node/network` has set it up. */
 function addressesOf({ spec }: Node): readonly string[] {
   const ranges = (spec?.podCIDRs ?? []).flatMap((text) => parseCidr(text) ?? []);
-  return ranges.map(({ family, value }) => formatIp({ family, value: value + 1n }));
+  return ranges.map((range) => addressAt(networkOf(range), 1));
 }

@@ -23,7 +23,8 @@ export interface NetworkPoliciesOptions {
   readonly client: Client;
   readonly nodeName: string;
   readonly nodes: Informer<Node>;
-  readonly table: PolicyTable;
+  /** One for each IP family of the cluster. */
+  readonly tables: readonly PolicyTable[];
   readonly events: Pick<EventRecorder, "event">;
 }
 
@@ -64,7 +65,7 @@ export class NetworkPolicies {
   stop(): void {
     this.#policies.stop();
     this.#enforcer?.stop();
-    this.#options.table.close();
+    for (const table of this.#options.tables) table.close();
   }
 
   /**
@@ -129,11 +130,11 @@ export class NetworkPolicies {
   }
 
   #begin(): void {
-    const { world, client, nodeName, nodes, table } = this.#options;
-    this.#obstacle = table.obstacle();
+    const { world, client, nodeName, nodes, tables } = this.#options;
+    this.#obstacle = tables.map((table) => table.obstacle()).find((obstacle) => obstacle !== undefined);
     if (this.#obstacle === undefined) {
       const onChange = (): void => this.#notify();
-      this.#enforcer = new Enforcer({ world, client, nodeName, nodes, policies: this.#policies, table, onChange });
+      this.#enforcer = new Enforcer({ world, client, nodeName, nodes, policies: this.#policies, tables, onChange });
     } else {
       world.log.error("NetworkPolicies are not enforced on this node", { reason: this.#obstacle });
       for (const policy of this.#policies.list()) this.#warn(policy);
@@ -142,11 +143,11 @@ export class NetworkPolicies {
 
   /** Also removes the rules of an earlier run. */
   #end(): void {
-    const { table, world } = this.#options;
+    const { tables, world } = this.#options;
     this.#enforcer?.stop();
     this.#enforcer = undefined;
     try {
-      table.destroy();
+      for (const table of tables) table.destroy();
     } catch (error) {
       world.log.warn("cannot remove the rules of NetworkPolicies", { error });
     }

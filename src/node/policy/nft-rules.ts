@@ -11,8 +11,8 @@
  * pass, and a connection that is allowed no longer stops in both directions. Packets without a tracked connection are
  * judged by their own addresses, and fit no rule.
  */
-import { concatBytes, type IpFamily, parseIp } from "../../lib/base/index.ts";
-import { type Element, type Expression, type KeyType, nft, NftBatch, type NftFamily } from "../../lib/netlink/index.ts";
+import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "../../lib/base/index.ts";
+import { type Element, type Expression, type KeyType, nft, NftBatch } from "../../lib/netlink/index.ts";
 import { type Direction, directions, type SetDefinition } from "./allowances.ts";
 import {
   type Member,
@@ -25,14 +25,6 @@ import {
 import { protocolNumbers } from "./protocol.ts";
 import type { Ranges } from "./ranges.ts";
 
-/** `source` and `destination`: where a packet has its addresses. */
-const families = {
-  IPv4: { table: "ip", address: "address", bytes: 4, source: 12, destination: 16, client: "sourceIpv4" },
-  IPv6: { table: "ip6", address: "longAddress", bytes: 16, source: 8, destination: 24, client: "sourceIpv6" },
-} as const;
-
-export const nftFamilyOf = (family: IpFamily): NftFamily => families[family].table;
-
 const names = { self: "self", nameServers: "name-servers", refuse: "refuse", untracked: "untracked" } as const;
 const dnsPort = 53;
 /** The first register of every lookup. */
@@ -42,21 +34,20 @@ type End = "client" | "server";
 
 export class PolicyRules {
   readonly table: string;
-  readonly #family: (typeof families)[IpFamily];
+  readonly #family: IpFamily;
   readonly #keys: Readonly<Record<SetDefinition["type"], readonly KeyType[]>>;
   /** The register behind an address in the first ones. */
   readonly #next: number;
 
   constructor(table: string, family: IpFamily) {
     this.table = table;
-    this.#family = families[family];
-    this.#next = first + this.#family.bytes / 4;
-    const { address } = this.#family;
+    this.#family = family;
+    this.#next = first + nft.addressRegisters(family);
     this.#keys = {
-      pods: [address],
+      pods: ["address"],
       // Sets of ranges need two parts.
-      blocks: [address, "protocol"],
-      namedPorts: [address, "protocol", "port"],
+      blocks: ["address", "protocol"],
+      namedPorts: ["address", "protocol", "port"],
       ports: ["protocol", "port"],
     };
   }
@@ -64,10 +55,9 @@ export class PolicyRules {
   /** Creates the table. Pods always reach the name server at `dnsAddress` on this node. */
   create(dnsAddress: string | undefined): NftBatch {
     const { table } = this;
-    const { address } = this.#family;
     const batch = this.#batch().addTable(table);
-    for (const direction of directions) batch.addSet(table, direction, { key: [address], data: "verdict" });
-    batch.addSet(table, names.self, { key: [address, address] }).addSet(table, nodesSet, { key: [address] });
+    for (const direction of directions) batch.addSet(table, direction, { key: ["address"], data: "verdict" });
+    batch.addSet(table, names.self, { key: ["address", "address"] }).addSet(table, nodesSet, { key: ["address"] });
 
     batch.addChain(table, names.refuse);
     const fromNode = [...this.#load("client"), nft.lookup({ set: nodesSet, key: first })];
@@ -82,9 +72,7 @@ export class PolicyRules {
 
     batch.addChain(table, names.untracked);
     for (const [side, direction] of [["source", "egress"] as const, ["destination", "ingress"] as const]) {
-      const { bytes: length, [side]: offset } = this.#family;
-      const ownAddress = nft.payload({ into: first, base: "network", offset, length });
-      batch.addRule(table, names.untracked, [ownAddress, toChain(direction)]);
+      batch.addRule(table, names.untracked, [nft.loadAddress(this.#family, side, first), toChain(direction)]);
     }
 
     for (const hook of ["forward", "input"] as const) {
@@ -145,7 +133,7 @@ export class PolicyRules {
   }
 
   #batch(): NftBatch {
-    return new NftBatch(this.#family.table);
+    return new NftBatch(this.#family);
   }
 
   #exempt(batch: NftBatch, dnsAddress: string): void {
@@ -172,13 +160,13 @@ export class PolicyRules {
   }
 
   #rangeElements(type: "blocks" | "ports", ranges: Ranges): Element[] {
-    const { bytes } = this.#family;
+    const family = this.#family;
     return ranges.map((range) =>
       type === "ports"
         ? { key: portKey(range.first), keyEnd: portKey(range.last) }
         : {
-            key: concatBytes([bytesOf(range.first, bytes), Uint8Array.of(0, 0, 0, 0)]),
-            keyEnd: concatBytes([bytesOf(range.last, bytes), Uint8Array.of(255, 0, 0, 0)]),
+            key: concatBytes([bytesOfIp({ family, value: range.first }), Uint8Array.of(0, 0, 0, 0)]),
+            keyEnd: concatBytes([bytesOfIp({ family, value: range.last }), Uint8Array.of(255, 0, 0, 0)]),
           },
     );
   }
@@ -213,7 +201,7 @@ export class PolicyRules {
 
   /** The server is where the answers come from. */
   #load(end: End, into = first): Expression[] {
-    return [nft.loadTuple(this.#family.client, end === "client" ? "original" : "reply", into)];
+    return [nft.loadTuple(this.#family, end === "client" ? "original" : "reply", into)];
   }
 }
 
@@ -230,15 +218,11 @@ const loadPort = (into: number): Expression[] => [
 const memberElement = (member: Member): Element => ({ key: memberKey(member) });
 
 function memberKey({ address, port }: Member): Uint8Array {
-  const { family, value } = parseIp(address)!;
-  const key = bytesOf(value, families[family].bytes);
+  const key = ipBytes(address);
   if (!port) return key;
   return concatBytes([key, portKey((BigInt(protocolNumbers[port.protocol]) << 16n) | BigInt(port.number))]);
 }
 
 /** Protocol and port, each filled up to four bytes. */
 const portKey = (value: bigint): Uint8Array =>
-  concatBytes([Uint8Array.of(Number(value >> 16n), 0, 0, 0), bytesOf(value & 0xffffn, 2), new Uint8Array(2)]);
-
-const bytesOf = (value: bigint, length: number): Uint8Array =>
-  Uint8Array.from({ length }, (_, index) => Number((value >> BigInt(8 * (length - 1 - index))) & 255n));
+  Uint8Array.of(Number(value >> 16n), 0, 0, 0, Number((value >> 8n) & 255n), Number(value & 255n), 0, 0);

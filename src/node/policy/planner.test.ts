@@ -237,7 +237,7 @@ const policy = fc
   })
   .map(({ namespace, name, spec }) => ({ metadata: { namespace, name }, spec }) as NetworkPolicy);
 
-const addresses = Array.from({ length: 8 }, (_, index) => [`10.0.0.${index}`, `2001:db8::${index}`]);
+const addresses = Array.from({ length: 8 }, (_, index) => [`10.0.0.${index}`, `2001:db8::${index || ""}`]);
 /** A pod always has the same address, so that no two have one. */
 const podAt = (index: number) =>
   fc

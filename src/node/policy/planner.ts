@@ -95,7 +95,7 @@ type IsolationState = Readonly<Partial<Record<Direction, ChainState>>>;
 
 /** For the addresses of one family. */
 export class PolicyPlanner {
-  readonly #family: IpFamily;
+  readonly family: IpFamily;
   /** By namespace and name. */
   readonly #policies = new Map<string, Map<string, KnownPolicy>>();
   readonly #namespaces = new Map<string, Labels>();
@@ -118,14 +118,14 @@ export class PolicyPlanner {
   #lastId = 0;
 
   constructor(family: IpFamily) {
-    this.#family = family;
+    this.family = family;
   }
 
   setPolicy(namespace: string, name: string, policy: NetworkPolicy | undefined): void {
     const siblings = entryOf(this.#policies, namespace);
     const old = siblings.get(name);
     if (old && policy && equalJson(old.spec, policy.spec)) return;
-    const next = policy && { ...compilePolicy(policy, this.#family), id: ++this.#lastId, spec: policy.spec };
+    const next = policy && { ...compilePolicy(policy, this.family), id: ++this.#lastId, spec: policy.spec };
     if (next) siblings.set(name, next);
     else siblings.delete(name);
     if (siblings.size === 0) this.#policies.delete(namespace);

@@ -1,7 +1,7 @@
 /** What policies need to know of a pod. Pure. */
 import { type Labels, keyOf } from "../../api/index.ts";
 import type { Container, Pod } from "../../api/types/core.v1.ts";
-import { type IpFamily, parseIp } from "../../lib/base/index.ts";
+import { canonicalIp, familyOf, type IpFamily } from "../../lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
 
 export interface PodFacts {
@@ -37,8 +37,9 @@ export function podFactsOf(pod: Pod, { nodeName, family }: { nodeName: string; f
   };
 }
 
+/** In their canonical form. */
 export const ofFamily = (addresses: readonly string[], family: IpFamily): readonly string[] =>
-  addresses.filter((address) => parseIp(address)?.family === family);
+  addresses.flatMap((address) => (familyOf(address) === family ? (canonicalIp(address) ?? []) : []));
 
 const namedPortsOf = ({ ports = [] }: Container): PodFacts["ports"] =>
   ports.flatMap(({ name, protocol, containerPort }) =>

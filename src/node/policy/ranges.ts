@@ -1,5 +1,5 @@
 /** Sets of numbers as ranges: addresses of IP blocks, and ports. Pure. */
-import type { Cidr } from "../../lib/base/index.ts";
+import { type Cidr, cidrSize, networkOf } from "../../lib/base/index.ts";
 import { protocolNumbers, type Protocol } from "./protocol.ts";
 
 /** Both ends belong to it. */
@@ -33,10 +33,9 @@ export function without(range: Range, holes: readonly Range[]): Ranges {
 }
 
 /** All addresses of the block. */
-export function blockRange({ family, value, prefixLength }: Cidr): Range {
-  const bits = family === "IPv4" ? 32 : 128;
-  const free = (1n << BigInt(bits - prefixLength)) - 1n;
-  return { first: value & ~free, last: value | free };
+export function blockRange(block: Cidr): Range {
+  const first = networkOf(block).value;
+  return { first, last: first + cidrSize(block) - 1n };
 }
 
 export function portRange(protocol: Protocol, first: number, last: number): Range {

@@ -1,9 +1,12 @@
 /** The interface that puts Service rules in force. Implementations: nftables, iptables, userspace. */
+import type { IpFamily } from "../../lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { FrontendChange } from "./rule-table.ts";
 
 export interface Dataplane {
   readonly name: "nftables" | "iptables" | "userspace";
+  /** Of all its addresses. A cluster with two IP families has two dataplanes. */
+  readonly family: IpFamily;
   /** One sentence for the start-up log: what this dataplane supports, and what it does not. */
   readonly description: string;
   /**

@@ -2,6 +2,7 @@
  * What load balancers learn at the health check port of a Service with policy `Local`: whether this node has endpoints.
  * Pure.
  */
+import { familiesOf } from "../../api/index.ts";
 import type { Service } from "../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
 
@@ -23,13 +24,20 @@ export interface HealthCheckServer {
 }
 
 export function healthCheckOf(
-  { metadata: { namespace = "", name = "" }, spec }: Service,
+  service: Service,
   slices: readonly EndpointSlice[],
   nodeName: string,
 ): HealthCheck | undefined {
+  const {
+    metadata: { namespace = "", name = "" },
+    spec,
+  } = service;
   const port = spec?.healthCheckNodePort ?? 0;
   if (spec?.type !== "LoadBalancer" || spec.externalTrafficPolicy !== "Local" || port === 0) return undefined;
+  // A pod with two IP families is in slices of both.
+  const [family] = familiesOf(service);
   const here = slices
+    .filter(({ addressType }) => addressType === family)
     .flatMap(({ endpoints = [] }) => endpoints)
     .filter((each) => each.nodeName === nodeName && each.conditions?.ready !== false);
   // A pod with several ports may be in several slices.

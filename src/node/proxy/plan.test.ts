@@ -1,10 +1,11 @@
 import { describe, expect, test } from "bun:test";
+import type { IpFamily } from "../../lib/base/index.ts";
 import type { Service } from "../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
 import { notReady, service, slice, terminating, testNode, type TestEndpoint } from "../../../test/netns/objects.ts";
 import { endpointsMax, planService, type Target } from "./plan.ts";
 
-const options = { nodeName: testNode, servedAddresses: new Set(["10.43.0.10"]) };
+const options = { family: "IPv4" as const, nodeName: testNode, servedAddresses: new Set(["10.43.0.10"]) };
 
 /** One line a frontend: key, target, and `| inside` target where it differs; endpoints of this node carry a star. */
 function plan(of: Service, ...slices: readonly EndpointSlice[]): string[] {
@@ -248,4 +249,16 @@ describe("hints", () => {
       "10.42.0.1",
     ]);
   });
+});
+
+test("no spelling of a node's IPv6 address gets the ports of the cluster", () => {
+  const greedy = service("greedy", "fd00:43::80", [{ port: 2380 }], {
+    externalIPs: ["2001:DB8:0::0001", "::", "192.0.2.1"],
+  });
+  const isReserved = (address: string) => address === "2001:db8::1";
+  const addressesIn = (family: IpFamily) =>
+    planService(greedy, [], { family, nodeName: testNode, servedAddresses: new Set(), isReserved }).map(
+      ({ address }) => address,
+    );
+  expect([addressesIn("IPv6"), addressesIn("IPv4")]).toEqual([["fd00:43::80"], []]);
 });

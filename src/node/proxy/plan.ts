@@ -1,7 +1,7 @@
 /**
  * From a Service and its EndpointSlices to the destinations of its packets. Pure.
  *
- * A Service yields frontends: one for each address and port that clients may use. Each has a target: endpoints to
+ * Each IP family is planned by itself. A Service yields frontends: one for each address and port that clients may use. Each has a target: endpoints to
  * choose from, or a refusal. Which endpoints qualify (the rule is the same for all addresses of a Service, KEP-1669,
  * KEP-2086):
  *
@@ -10,7 +10,8 @@
  *   policy Local:   the same among the endpoints on this node; none there means drop, so that a load balancer or client
  *                   tries another node; none anywhere means reject, so that it fails at once
  */
-import { isIpv4 } from "../../lib/base/index.ts";
+import { anyAddress, canonicalIp, familyOf, type IpFamily, parseCidr } from "../../lib/base/index.ts";
+import { familiesOf } from "../../api/index.ts";
 import type { Endpoint, EndpointHints, EndpointSlice } from "../../api/types/discovery.v1.ts";
 import type { LoadBalancerIngress, Service, ServicePort } from "../../api/types/core.v1.ts";
 
@@ -18,7 +19,7 @@ export type Protocol = "TCP" | "UDP" | "SCTP";
 
 export interface Frontend {
   /**
-   * `10.43.0.1/TCP/443`; `/TCP/30080` for a node port. Unique in the whole cluster, save for conflicting externalIPs.
+   * `10.43.0.1/TCP/443`; `/TCP/30080` for a node port. Unique in its IP family, save for conflicting externalIPs.
    */
   readonly key: string;
   /** Empty for node ports: any address of this machine. */
@@ -52,6 +53,8 @@ export interface Backend {
 }
 
 export interface PlanOptions {
+  /** Addresses and endpoints of the other family are left out. */
+  readonly family: IpFamily;
   readonly nodeName: string;
   /** `topology.kubernetes.io/zone` of this node. */
   readonly zone?: string | undefined;
@@ -79,15 +82,17 @@ export const endpointsMax = 10_000;
 export function planService(service: Service, slices: readonly EndpointSlice[], options: PlanOptions): Frontend[] {
   const { spec, metadata } = service;
   if (spec === undefined || spec.type === "ExternalName" || metadata.labels?.[proxyNameLabel] !== undefined) return [];
-  const clusterIps = clusterIpsOf(service).filter((address) => !options.servedAddresses.has(address));
-  const externalIps = (spec.externalIPs ?? []).filter(isIpv4);
-  const sourceRanges = sourceRangesOf(service);
+  const { family } = options;
+  if (!familiesOf(service).includes(family)) return [];
+  const clusterIps = ofFamily(clusterIpsOf(service), family).filter((address) => !options.servedAddresses.has(address));
+  const externalIps = ofFamily(spec.externalIPs ?? [], family);
+  const sourceRanges = sourceRangesOf(service, family);
   const affinitySeconds =
     spec.sessionAffinity === "ClientIP"
       ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds)
       : 0;
 
-  const sources = sourcesByPort(slices);
+  const sources = sourcesByPort(slices, family);
   const countMax = Math.ceil(endpointsMax / (spec.ports?.length || 1));
   return (spec.ports ?? []).flatMap((port) => {
     const protocol = (port.protocol ?? "TCP") as Protocol;
@@ -129,7 +134,7 @@ export function portOf(service: Service | undefined, wanted: number | string): S
   return service?.spec?.ports?.find(({ port, name }) => (typeof wanted === "number" ? port : name) === wanted);
 }
 
-/** Where programs of this node send requests for a port of the Service, given by its number or name. */
+/** Where programs of this node send requests for a port of the Service, given by its number or name: to its first IP family. */
 export function endpointsOfPort(
   service: Service,
   slices: readonly EndpointSlice[],
@@ -138,7 +143,7 @@ export function endpointsOfPort(
 ): readonly Backend[] {
   const port = portOf(service, wanted);
   if (port === undefined) return [];
-  const sources = sourcesByPort(slices).get(portId({ name: port.name ?? "" })) ?? [];
+  const sources = sourcesByPort(slices, familiesOf(service)[0]!).get(portId({ name: port.name ?? "" })) ?? [];
   return usable(endpointsOf(sources, { nodeName, countMax: endpointsMax }));
 }
 
@@ -176,9 +181,14 @@ export function endpointsOfFrontend(frontend: Frontend): Backend[] {
 
 function clusterIpsOf(service: Service): string[] {
   const { clusterIP = "", clusterIPs = [] } = service.spec ?? {};
-  const all = clusterIPs.length > 0 ? clusterIPs : [clusterIP];
-  return all.filter(isIpv4);
+  return clusterIPs.length > 0 ? clusterIPs : [clusterIP];
 }
+
+/** In their canonical form, so that no other spelling passes for another address. The rules of node ports have `anyAddress`. */
+const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
+  addresses
+    .flatMap((text) => canonicalIp(text) ?? [])
+    .filter((address) => familyOf(address) === family && address !== anyAddress[family]);
 
 /** The nodes serve Ingresses on these ports, and leave them to a Service that asks for them. */
 const ingressPorts: ReadonlySet<number> = new Set([80, 443]);
@@ -190,29 +200,32 @@ const ingressPorts: ReadonlySet<number> = new Set([80, 443]);
 function balancedAddresses(
   { spec, status }: Service,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
-  { ownAddresses = [] }: PlanOptions,
+  { ownAddresses = [], family }: PlanOptions,
 ): (Pick<Frontend, "address"> & Pick<Frontend, "yieldsToPrograms">)[] {
   if (spec?.type !== "LoadBalancer") return [];
   const ingress = (status?.loadBalancer?.ingress ?? []).filter(({ ipMode }) => ipMode !== "Proxy");
   const isGiven = ({ ports }: LoadBalancerIngress) =>
     ports?.some((each) => each.port === port && each.protocol === protocol && each.error === undefined);
   const isHere = ingress.some((each) => ownAddresses.includes(each.ip ?? "") && isGiven(each));
-  const shared = (isHere ? ownAddresses : []).map((address) => ({
+  const shared = ofFamily(isHere ? ownAddresses : [], family).map((address) => ({
     address,
     ...(ingressPorts.has(port) ? {} : { yieldsToPrograms: true }),
   }));
-  const alone = ingress.filter(({ ports }) => !ports?.length).map(({ ip = "" }) => ({ address: ip }));
-  return [...alone, ...shared].filter(({ address }) => isIpv4(address));
+  const alone = ingress.filter(({ ports }) => !ports?.length).map(({ ip = "" }) => ip);
+  return [...ofFamily(alone, family).map((address) => ({ address })), ...shared];
 }
 
 const rangesAnnotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
-function sourceRangesOf({ spec, metadata }: Service): Pick<Frontend, "sourceRanges"> {
+/** Ranges of only the other family admit no client of this one. */
+function sourceRangesOf({ spec, metadata }: Service, family: IpFamily): Pick<Frontend, "sourceRanges"> {
   const fromAnnotation = metadata.annotations?.[rangesAnnotation]?.split(",") ?? [];
   const ranges = (spec?.loadBalancerSourceRanges?.length ? spec.loadBalancerSourceRanges : fromAnnotation)
     .map((range) => range.trim())
     .filter((range) => range !== "");
-  return ranges.length === 0 ? {} : { sourceRanges: ranges.filter((range) => !range.includes(":")).toSorted() };
+  return ranges.length === 0
+    ? {}
+    : { sourceRanges: ranges.filter((range) => parseCidr(range)?.family === family).toSorted() };
 }
 
 interface Candidate extends Backend {
@@ -232,11 +245,11 @@ const portId = ({ name = "", protocol = "TCP" }: { readonly name?: string; reado
   `${protocol} ${name}`;
 
 /** Of the slices that sort first, until they have enough endpoints. */
-function sourcesByPort(slices: readonly EndpointSlice[]): ReadonlyMap<string, readonly Source[]> {
+function sourcesByPort(slices: readonly EndpointSlice[], family: IpFamily): ReadonlyMap<string, readonly Source[]> {
   const sources = new Map<string, Source[]>();
   let count = 0;
   for (const { addressType, ports, endpoints } of slices.toSorted(byName)) {
-    if (addressType !== "IPv4" || !endpoints?.length) continue;
+    if (addressType !== family || !endpoints?.length) continue;
     for (const each of ports ?? []) {
       const id = portId(each);
       if (!each.port) continue;
@@ -278,8 +291,8 @@ const sorted = (candidates: ReadonlyMap<string, Candidate>): readonly Candidate[
 
 function toCandidate(endpoint: Endpoint, port: number, nodeName: string): Candidate | undefined {
   // The API allows several addresses, and consumers use the first.
-  const address = endpoint.addresses[0];
-  if (address === undefined || !isIpv4(address)) return undefined;
+  const address = canonicalIp(endpoint.addresses[0] ?? "");
+  if (address === undefined) return undefined;
   const { ready = true, serving, terminating = false } = endpoint.conditions ?? {};
   return {
     address,

@@ -15,7 +15,14 @@ const node = (name: string, address: string): Node => ({
 test("a Service cannot take over the ports by which nodes reach each other", async () => {
   const inForce = new Set<string>();
   const dataplane: Dataplane = {
-    ...{ name: "nftables", description: "", isIntact: async () => true, destroy: async () => {}, close: () => {} },
+    ...{
+      name: "nftables",
+      family: "IPv4",
+      description: "",
+      isIntact: async () => true,
+      destroy: async () => {},
+      close: () => {},
+    },
     async replace(frontends) {
       inForce.clear();
       for (const { key } of frontends) inForce.add(key);
@@ -35,7 +42,7 @@ test("a Service cannot take over the ports by which nodes reach each other", asy
     services: new MemoryInformer<Service>().put(service("greedy", "10.43.0.80", ports, { externalIPs })),
     endpointSlices: new MemoryInformer<EndpointSlice>().put(slice("greedy", ["10.42.0.5"], [{ port: 80 }])),
     nodeName: testNode,
-    dataplane,
+    dataplanes: [dataplane],
     reserved: { nodes, ports: [2380, 10250] },
   });
   const external = () => [...inForce].filter((key) => key.startsWith("192.")).sort();

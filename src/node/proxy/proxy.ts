@@ -1,5 +1,6 @@
 /**
- * The Service proxy of one node: watches Services and EndpointSlices, plans rules, and applies them to a dataplane.
+ * The Service proxy of one node: watches Services and EndpointSlices, plans rules, and applies them to the dataplane
+ * of each IP family.
  *
  * Roll-outs rely on this: a change of a slice reaches the rules in the turn of the event loop in which it arrived
  * (later only when changes come faster than they can be applied). One transaction carries the whole change, so the new
@@ -8,7 +9,7 @@
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
 import type { Node, Service } from "../../api/types/core.v1.ts";
 import { keyOf } from "../../api/index.ts";
-import { ApplyLoop, equalJson, type Logger, type World } from "../../lib/base/index.ts";
+import { ApplyLoop, canonicalIp, equalJson, type Logger, type World } from "../../lib/base/index.ts";
 import type { Informer, InformerChange } from "../../api/client/index.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
@@ -21,7 +22,8 @@ export interface ProxyOptions {
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
   readonly nodeName: string;
-  readonly dataplane: Dataplane;
+  /** One for each IP family of the cluster. */
+  readonly dataplanes: readonly Dataplane[];
   /** Cluster IPs that this node answers itself, e.g. the DNS server's. They get no rules. */
   readonly servedAddresses?: readonly string[];
   /**
@@ -70,7 +72,7 @@ class ServiceProxy implements Proxy {
   readonly #servedAddresses: ReadonlySet<string>;
   /** Of all nodes. */
   #nodeAddresses: ReadonlySet<string> = new Set();
-  readonly #table = new RuleTable();
+  readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
   /** `namespace/name` of Services whose rules must be planned again. */
   readonly #dirty = new Set<string>();
   readonly #synced = Promise.withResolvers<void>();
@@ -83,10 +85,11 @@ class ServiceProxy implements Proxy {
     this.#options = options;
     this.#log = options.world.log.with({ component: "proxy" });
     this.#servedAddresses = new Set(options.servedAddresses);
+    this.#tables = new Map(options.dataplanes.map((dataplane) => [dataplane, new RuleTable()]));
     this.#loop = new ApplyLoop({
       ...{ world: options.world, log: this.#log, what: "Service rules", verifyMs },
       apply: (everything) => this.#apply(everything),
-      isIntact: () => options.dataplane.isIntact(),
+      isIntact: async () => (await Promise.all(options.dataplanes.map((each) => each.isIntact()))).every(Boolean),
     });
   }
 
@@ -97,8 +100,8 @@ class ServiceProxy implements Proxy {
   start(): void {
     if (this.#isStarted || this.#isStopped) return;
     this.#isStarted = true;
-    const { services, endpointSlices, dataplane, reserved } = this.#options;
-    this.#log.info(dataplane.description);
+    const { services, endpointSlices, dataplanes, reserved } = this.#options;
+    for (const { description, family } of dataplanes) this.#log.info(description, { family });
     endpointSlices.addIndex(serviceIndex, serviceOf);
     this.#unsubscribe = [
       services.subscribe((change) => this.#onService(change)),
@@ -115,13 +118,15 @@ class ServiceProxy implements Proxy {
 
   async stop(): Promise<void> {
     await this.#halt();
-    this.#options.dataplane.close();
+    for (const dataplane of this.#options.dataplanes) dataplane.close();
   }
 
   async destroy(): Promise<void> {
     await this.#halt();
-    await this.#options.dataplane.destroy();
-    this.#options.dataplane.close();
+    for (const dataplane of this.#options.dataplanes) {
+      await dataplane.destroy();
+      dataplane.close();
+    }
   }
 
   async #halt(): Promise<void> {
@@ -160,13 +165,15 @@ class ServiceProxy implements Proxy {
   }
 
   async #apply(everything: boolean): Promise<void> {
-    const { world, dataplane, healthChecks } = this.#options;
+    const { world, healthChecks } = this.#options;
     const startedMs = world.clock.monotonicMs();
     try {
       this.#planDirty();
-      const changes = this.#table.takeChanges();
-      if (everything) await dataplane.replace(this.#table.frontends());
-      else if (changes.length > 0) await dataplane.update(changes);
+      for (const [dataplane, table] of this.#tables) {
+        const changes = table.takeChanges();
+        if (everything) await dataplane.replace(table.frontends());
+        else if (changes.length > 0) await dataplane.update(changes);
+      }
       healthChecks?.setProxyHealthy(true);
       this.stats.applied++;
       this.stats.lastApplyMs = world.clock.monotonicMs() - startedMs;
@@ -189,14 +196,17 @@ class ServiceProxy implements Proxy {
     for (const key of this.#dirty) {
       const service = services.get(key);
       const slices = endpointSlices.byIndex(serviceIndex, key);
-      this.#table.set(key, service === undefined ? [] : planService(service, slices, options));
+      for (const [{ family }, table] of this.#tables) {
+        table.set(key, service === undefined ? [] : planService(service, slices, { ...options, family }));
+      }
       healthChecks?.set(key, service && healthCheckOf(service, slices, nodeName));
     }
     this.#dirty.clear();
   }
 }
 
-const addressesOf = ({ status }: Node): string[] => (status?.addresses ?? []).map((each) => each.address);
+const addressesOf = ({ status }: Node): string[] =>
+  (status?.addresses ?? []).flatMap((each) => canonicalIp(each.address) ?? []);
 
 /**
  * `namespace/name` of the Service that the slice belongs to; empty for a slice without one. Also the index function.

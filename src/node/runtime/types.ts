@@ -55,7 +55,7 @@ export interface Runtime {
   exec(containerId: string, options: ExecOptions): Promise<ProcessSession>;
   /** Attaches to the main process (its stdin if the container was created with one). */
   attach(containerId: string, options: { readonly stdin: boolean; readonly tty: boolean }): Promise<ProcessSession>;
-  /** A byte stream to a TCP port inside the sandbox's network namespace (127.0.0.1 there). */
+  /** A byte stream to a TCP port inside the sandbox's network namespace (127.0.0.1 there, else ::1). */
   dial(sandboxId: string, port: number): Promise<ByteStream>;
   /**
    * Log records of one container, oldest first. Ends at the end of the log, or with `follow` when the container has

@@ -1,4 +1,5 @@
 /** Requests between nodes, below `/kubun/v1/` on the port of the API server. */
+import type { IpFamily } from "../../lib/base/index.ts";
 import type { AuthorityName, Succession } from "./authority-records.ts";
 import type { NodeRecord, WorkerKeys } from "./records.ts";
 import type { TokenRole } from "./token.ts";
@@ -28,6 +29,7 @@ export const clusterPaths = {
 
 /** What all nodes of a cluster must agree on. */
 export interface ClusterSettings {
+  /** Both CIDRs: one range, or one of each IP family with a comma. */
   readonly podCidr: string;
   readonly serviceCidr: string;
   readonly dnsAddress: string;
@@ -56,6 +58,8 @@ export const joinText = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): st
 export interface PublicAuthorities {
   readonly authorities: Readonly<Partial<Record<AuthorityName, PublicAuthority>>>;
   readonly successions: readonly Succession[];
+  /** Of the cluster, the primary one first. A node that joins chooses its address by them. Default: IPv4. */
+  readonly ipFamilies?: readonly IpFamily[];
 }
 
 export interface PublicAuthority {

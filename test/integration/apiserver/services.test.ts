@@ -5,6 +5,71 @@ import { startServer, type TestServer } from "./harness.ts";
 const patch = (api: TestServer, name: string, spec: object) =>
   api.call("PATCH", `${services}/${name}`, { spec }, mergePatch);
 
+describe("IP families", () => {
+  const dualStack = { serviceCidr: "10.43.0.0/16,fd00:43::/112" };
+  /** The policy, the families, and those of the addresses; or the message. */
+  const outcomeOf = ({ body }: Awaited<ReturnType<TestServer["call"]>>): string =>
+    body.message ??
+    [body.spec.ipFamilyPolicy, body.spec.ipFamilies, body.spec.clusterIPs]
+      .join(" ")
+      .replaceAll(/10\.43\.[\d.]+/g, "v4")
+      .replaceAll(/fd00:43::\w+/g, "v6");
+
+  test.each([
+    {
+      options: dualStack,
+      cases: [
+        [{}, "SingleStack IPv4 v4"],
+        [{ ipFamilies: ["IPv6"] }, "SingleStack IPv6 v6"],
+        [{ ipFamilyPolicy: "PreferDualStack" }, "PreferDualStack IPv4,IPv6 v4,v6"],
+        [{ ipFamilyPolicy: "RequireDualStack", clusterIP: "fd00:43::b" }, "RequireDualStack IPv6,IPv4 v6,v4"],
+        [{ clusterIP: "FD00:43:0::000B" }, "provided IP is already allocated"],
+        [{ clusterIP: "fd00:44::1" }, "The range of valid IPs is fd00:43::/112"],
+        [{ ipFamilies: ["IPv4", "IPv6"] }, "must be 'RequireDualStack' or 'PreferDualStack' when multiple IP families"],
+        [
+          { clusterIP: "None", selector: { a: "b" }, ipFamilyPolicy: "PreferDualStack" },
+          "PreferDualStack IPv4,IPv6 None",
+        ],
+      ],
+    },
+    {
+      options: { serviceCidr: "fd00:43::/64" },
+      cases: [
+        [{ ipFamilyPolicy: "PreferDualStack" }, "PreferDualStack IPv6 v6"],
+        [{ ipFamilyPolicy: "RequireDualStack" }, "this cluster is not configured for dual-stack services"],
+        [{ ipFamilies: ["IPv4"] }, 'spec.ipFamilies[0]: Invalid value: "IPv4": not configured on this cluster'],
+        [{ clusterIP: "10.43.0.5" }, "IPv4 is not configured on this cluster"],
+        [{ clusterIP: "None", selector: {} }, "RequireDualStack IPv6,IPv4 None"],
+      ],
+    },
+  ])("of new Services with the ranges $options.serviceCidr", async ({ options, cases }) => {
+    await using api = await startServer(options);
+    for (const [index, [spec, expected]] of cases.entries()) {
+      expect(outcomeOf(await api.call("POST", services, service(`s${index}`, spec)))).toContain(expected);
+    }
+  });
+
+  test("the policy adds and releases the second address, and the first one stays", async () => {
+    await using api = await startServer(dualStack);
+    await api.call("POST", services, service("web", { clusterIP: "10.43.0.80" }));
+    const change = async (spec: object) => outcomeOf(await patch(api, "web", spec));
+    const isReserved = async () =>
+      (await api.call("GET", "/apis/networking.k8s.io/v1/ipaddresses/fd00:43::80")).code === 200;
+    const clusterIPs = ["10.43.0.80", "fd00:43::80"];
+    expect(await change({ clusterIPs })).toContain("when multiple cluster IPs are specified");
+    expect(await change({ clusterIPs, ipFamilyPolicy: "PreferDualStack" })).toBe("PreferDualStack IPv4,IPv6 v4,v6");
+    expect(await isReserved()).toBe(true);
+    expect(await change({ clusterIPs: ["10.43.0.80"] })).toContain(
+      "must be 'SingleStack' to release the secondary cluster IP",
+    );
+    expect(await change({ ipFamilies: ["IPv6", "IPv4"] })).toContain("may not change once set");
+    expect(await change({ ipFamilyPolicy: "SingleStack" })).toBe("SingleStack IPv4 v4");
+    expect(await isReserved()).toBe(false);
+    expect(await change({ ipFamilyPolicy: "RequireDualStack" })).toBe("RequireDualStack IPv4,IPv6 v4,v6");
+    expect((await api.call("GET", `${services}/web`)).body.spec.clusterIP).toBe("10.43.0.80");
+  });
+});
+
 describe("ClusterIPs", () => {
   test("are allocated, unique, and have IP families", async () => {
     await using api = await startServer();

@@ -50,7 +50,7 @@ describe("the network policies of a node", () => {
       close: () => undefined,
     };
     policies = new NetworkPolicies({
-      ...{ world, table, nodeName: "node-1", nodes: new MemoryInformer<Node>() },
+      ...{ world, tables: [table], nodeName: "node-1", nodes: new MemoryInformer<Node>() },
       client: createClient({
         async transport(request) {
           if (isCutOff) throw new Error("cut off");

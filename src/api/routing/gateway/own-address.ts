@@ -3,7 +3,7 @@
  * this Service, which no other Gateway has. Pure.
  */
 import type { Gateway } from "../../bundled/index.ts";
-import { fnv1a32, isControlledBy, newControllerRef } from "../../index.ts";
+import { familiesOf, fnv1a32, isControlledBy, newControllerRef, nodeAddressOf } from "../../index.ts";
 import type { Node, Service, ServicePort } from "../../types/core.v1.ts";
 import type { EndpointSlice } from "../../types/discovery.v1.ts";
 
@@ -54,6 +54,7 @@ const gatewayKind = { apiVersion: "gateway.networking.k8s.io/v1", kind: "Gateway
 /** Leads the address to the proxies of the nodes. */
 export function ownEndpoints(service: Service, nodes: readonly Node[]): EndpointSlice {
   const { namespace, name = "" } = service.metadata;
+  const family = familiesOf(service)[0]!;
   return {
     metadata: {
       ...{ namespace, name },
@@ -63,11 +64,11 @@ export function ownEndpoints(service: Service, nodes: readonly Node[]): Endpoint
       },
       ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
     },
-    addressType: "IPv4",
+    addressType: family,
     ports: [...ownPortsOf(service)].map(([port, nodePort]) => ({ name: `p${port}`, protocol: "TCP", port: nodePort })),
-    endpoints: nodes.flatMap(({ metadata, status }) => {
-      const found = status?.addresses?.find(({ type, address }) => type === "InternalIP" && !address.includes(":"));
-      return found ? [{ addresses: [found.address], nodeName: metadata.name!, conditions: { ready: true } }] : [];
+    endpoints: nodes.flatMap((node) => {
+      const address = nodeAddressOf(node, "InternalIP", family);
+      return address ? [{ addresses: [address], nodeName: node.metadata.name!, conditions: { ready: true } }] : [];
     }),
   };
 }

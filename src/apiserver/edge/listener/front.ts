@@ -12,7 +12,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { Socket, TCPSocketListener } from "bun";
-import { Connections, type ListenAddress, type Logger, tlsCiphers } from "../../../lib/base/index.ts";
+import { Connections, type ListenAddress, type Logger, tlsCiphers, withoutMapping } from "../../../lib/base/index.ts";
 import { isAuthenticated } from "../../authenticated-requests.ts";
 import { setRemoteAddress } from "../../remote-address.ts";
 import type { ApiServer, Tunnel, CertificateUser } from "../../types.ts";
@@ -228,7 +228,7 @@ async function pipe(options: FrontOptions, socket: FrontSocket): Promise<void> {
           identities.set(key, {
             user: data.user,
             isHttp2: socket.alpnProtocol === "h2",
-            address: socket.remoteAddress,
+            address: withoutMapping(socket.remoteAddress),
             socket,
             upgrade: ({ method, url, headers }) => {
               const { pathname, search } = new URL(url);
@@ -336,7 +336,7 @@ async function answerUpgrade(
   } catch {
     return new Response("bad request\n", { status: 400 });
   }
-  setRemoteAddress(request, remoteAddress);
+  setRemoteAddress(request, withoutMapping(remoteAddress));
   if (data.user === "rejected") return server.refuse(request);
   const answer = await server.upgrade(request, data.user);
   if (isAuthenticated(request)) connections.authenticated(socket);

@@ -1,4 +1,5 @@
 /** The address of a node's kubelet, and the error if it cannot be reached. */
+import { joinHostPort } from "../../../lib/base/index.ts";
 import { ApiError, notFound, serviceUnavailable } from "../../../api/index.ts";
 import type { Node } from "../../../api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
@@ -26,7 +27,7 @@ export async function reachKubelet<T>(target: KubeletTarget, dial: () => Promise
     if (error instanceof ApiError) throw error;
     const why = error instanceof Error ? error.message : String(error);
     throw serviceUnavailable(
-      `error dialing backend: node ${target.nodeName} at ${target.address}:${target.port}: ${why}`,
+      `error dialing backend: node ${target.nodeName} at ${joinHostPort(target.address, target.port)}: ${why}`,
     );
   }
 }

@@ -1,5 +1,5 @@
 /** The target of a request to `…/proxy`, from its path and the objects that it names. Pure. */
-import { type Cidr, cidrContains, type IpAddress, parseCidr, parseIp } from "../../../lib/base/index.ts";
+import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort, withoutMapping } from "../../../lib/base/index.ts";
 import { badRequest, notFound, serviceUnavailable, type KubeObject } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
 import { serviceAddresses, type Backends } from "../../outbound/target.ts";
@@ -37,7 +37,7 @@ export function podAddress(pod: Pod, { port }: ProxyName): string {
   if (address === "") throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} has no address yet`);
   if (number === undefined && port !== "")
     throw notFound({ group: "", resource: "pods" }, `${pod.metadata.name}:${port}`);
-  return hostPort(address, number ?? 80);
+  return joinHostPort(address, number ?? 80);
 }
 
 export function serviceEndpoints(
@@ -65,22 +65,12 @@ export function serviceEndpoints(
  * ports and to the cloud's metadata service.
  */
 export function checkReachable(address: string): void {
-  const host = address.slice(0, address.lastIndexOf(":")).replace(/^\[|\]$/g, "");
-  const ip = parseIp(host);
-  if (ip === undefined || unreachable.some((block) => cidrContains(block, withoutMapping(ip)))) {
+  const { host } = splitHostPort(address);
+  const ip = canonicalIp(host);
+  if (ip === undefined || unreachable.some((block) => cidrHas(block, withoutMapping(ip)))) {
     throw badRequest(`address not allowed: ${host}`);
   }
 }
 
 /** `::/96` has the loopback address, and IPv4 addresses in an old form. */
-const unreachable = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/96", "fe80::/10"].map((text): Cidr =>
-  parseCidr(text)!,
-);
-
-/** `::ffff:127.0.0.1` is 127.0.0.1. */
-function withoutMapping(ip: IpAddress): IpAddress {
-  const isMapped = ip.family === "IPv6" && ip.value >> 32n === 0xffffn;
-  return isMapped ? { family: "IPv4", value: ip.value & 0xffff_ffffn } : ip;
-}
-
-const hostPort = (host: string, port: number): string => `${host.includes(":") ? `[${host}]` : host}:${port}`;
+const unreachable = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/96", "fe80::/10"].map(cidrOf);

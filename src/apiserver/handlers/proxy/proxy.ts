@@ -2,6 +2,7 @@
  * `pods|services|nodes/x/proxy/…`: forwards requests to servers in the cluster, for clients that reach the API server
  * only (`kubectl proxy`, dashboards). Links in responses are rewritten; everything else is unchanged.
  */
+import { joinHostPort } from "../../../lib/base/index.ts";
 import { methodNotAllowed, type KubeObject, type Subresource } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
 import { forwardedHeaders, responseHeaders } from "../../aggregation/headers.ts";
@@ -32,7 +33,7 @@ export async function handleProxy(request: ResourceRequest, { kind }: Subresourc
   const target = parseProxyName(info.name, definition.plural);
   const kubelet = definition.plural === "nodes" ? await kubeletOn(request.parts, target.name) : undefined;
   if (kubelet && ["", String(kubelet.port)].includes(target.port)) return forwardToKubelet(request, kubelet, passed);
-  const addresses = kubelet ? [`${kubelet.address}:${target.port}`] : await addressesOf(request, target);
+  const addresses = kubelet ? [joinHostPort(kubelet.address, target.port)] : await addressesOf(request, target);
   const outbound = { addresses, isTls: target.isTls, path: passed };
   if (isUpgrade(context) && context.isUpgradable) return upgrade(request, outbound);
   const answer = await send(request, outbound);

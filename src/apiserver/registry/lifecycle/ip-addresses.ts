@@ -5,7 +5,7 @@
 import { conflict, groupVersion, type KubeObject, kinds, formatTime } from "../../../api/index.ts";
 import type { IPAddress } from "../../../api/types/networking.v1.ts";
 import type { Service } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { familyOf, type World } from "../../../lib/base/index.ts";
 import type { CachedObjects } from "../../cache/cached-objects.ts";
 import { objectKey, resourcePrefix } from "../keys.ts";
 import { encodeStored } from "../stored.ts";
@@ -33,7 +33,7 @@ export function addressOf(
       name: address,
       uid: random.uuid(),
       creationTimestamp: formatTime(clock.now()),
-      labels: { [familyLabel]: address.includes(":") ? "IPv6" : "IPv4", [managedByLabel]: managedBy },
+      labels: { [familyLabel]: familyOf(address), [managedByLabel]: managedBy },
     },
     spec: { parentRef: { resource: "services", namespace, name } },
   };

@@ -4,12 +4,16 @@
  * there is no allocator state to lose or leak. The key of a ClusterIP is that of its IPAddress object.
  */
 import {
-  ipv4AddressAt,
-  formatIpv4Cidr,
-  ipv4CidrContains,
-  parseIpv4,
-  type Ipv4Cidr,
+  addressAt,
+  type Cidr,
+  cidrHas,
+  cidrSize,
   cloneJson,
+  equalJson,
+  formatCidr,
+  type IpFamily,
+  type Random,
+  type World,
 } from "../../../lib/base/index.ts";
 import {
   internalError,
@@ -20,18 +24,20 @@ import {
   type KubeObject,
 } from "../../../api/index.ts";
 import type { Service, ServicePort, ServiceSpec } from "../../../api/types/core.v1.ts";
-import type { Random, World } from "../../../lib/base/index.ts";
 import type { Storage } from "../../../store/mvcc/index.ts";
 import { nodePortClaim, nodePortClaims, prefixEnd } from "../keys.ts";
 import { addressKey, addressKeys, addressOf } from "./ip-addresses.ts";
+import { chooseFamilies } from "./service-families.ts";
 import type { Claim, Claims, LifecycleRules } from "./rules.ts";
 import { encodeText } from "../stored.ts";
 
 export interface ServiceLifecycleOptions {
   readonly storage: Storage;
   readonly world: Pick<World, "clock" | "random">;
-  /** The range of the cluster, and after it those of further ServiceCIDRs. */
-  readonly clusterIps: () => readonly Ipv4Cidr[];
+  /** Of the cluster, the primary one first. */
+  readonly families: readonly IpFamily[];
+  /** The ranges of the cluster, and after them those of further ServiceCIDRs. */
+  readonly clusterIps: () => readonly Cidr[];
   readonly nodePorts: { readonly first: number; readonly last: number };
 }
 
@@ -39,6 +45,8 @@ export interface ServiceLifecycleOptions {
 const reservedOffsets: ReadonlySet<number> = new Set([0, 1, 10]);
 /** After this many random choices were taken, the free values are read from the store. */
 const drawsMax = 4;
+/** Of a larger range, only so many addresses are chosen. Services can ask for all others. */
+const rangeSizeMax = 2 ** 32;
 
 export function serviceLifecycle(options: ServiceLifecycleOptions): LifecycleRules {
   return {
@@ -64,33 +72,46 @@ class ServiceIpAllocation {
     const object = cloneJson(next);
     const held = new Set(old === undefined ? [] : claimsOf(old));
     if (object.spec !== undefined) {
-      await this.#clusterIp(object, object.spec, held);
+      // Services of earlier versions may name families that the cluster lacks.
+      if (!hasSameAddresses(object.spec, old?.spec)) await this.#clusterIps(object, object.spec, held);
       await this.#nodePorts(object, object.spec, held);
     }
     const kept = new Set(claimsOf(object));
     return { take: this.#take, release: [...held].filter((key) => !kept.has(key)), object };
   }
 
-  async #clusterIp(service: Service, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
+  async #clusterIps(service: Service, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
     if (spec.type === "ExternalName") {
       for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) delete spec[field];
       return;
     }
-    const requested = spec.clusterIP || spec.clusterIPs?.[0] || "";
-    const address = requested === "" ? await this.#freeAddress() : requested;
-    if (address !== "None" && !held.has(addressKey(address))) {
-      const fail = (why: string) => invalidAddress(service, address, why);
-      if (requested !== "") checkAddress(this.#options.clusterIps(), address, fail);
-      const taken = { taken: () => fail("provided IP is already allocated") };
-      this.#take.push({
-        ...{ key: addressKey(address), value: addressOf(service, address, this.#options.world) },
-        ...(requested === "" ? {} : taken),
-      });
+    const choice = chooseFamilies(spec, this.#options.families);
+    if ("errors" in choice) throw invalidService(service, ...choice.errors);
+    Object.assign(spec, choice);
+    if (spec.clusterIP === "None") return;
+    const addresses: string[] = [];
+    for (const [index, family] of choice.ipFamilies.entries()) {
+      addresses.push(await this.#clusterIp(service, { family, requested: spec.clusterIPs?.[index], held }));
     }
-    spec.clusterIP = address;
-    spec.clusterIPs = [address];
-    spec.ipFamilies ??= ["IPv4"];
-    spec.ipFamilyPolicy ??= "SingleStack";
+    spec.clusterIP = addresses[0]!;
+    spec.clusterIPs = addresses;
+  }
+
+  async #clusterIp(
+    service: Service,
+    of: { readonly family: IpFamily; readonly requested: string | undefined; readonly held: ReadonlySet<string> },
+  ): Promise<string> {
+    const { family, requested, held } = of;
+    const ranges = this.#options.clusterIps().filter((range) => range.family === family);
+    const address = requested ?? (await this.#freeAddress(ranges));
+    if (held.has(addressKey(address))) return address;
+    const fail = (why: string) => invalidAddress(service, address, why);
+    if (requested !== undefined) checkAddress(ranges, address, fail);
+    this.#take.push({
+      ...{ key: addressKey(address), value: addressOf(service, address, this.#options.world) },
+      ...(requested === undefined ? {} : { taken: () => fail("provided IP is already allocated") }),
+    });
+    return address;
   }
 
   async #nodePorts(service: Service, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
@@ -160,8 +181,7 @@ class ServiceIpAllocation {
   }
 
   /** Further ranges are used when the first one is full. */
-  async #freeAddress(): Promise<string> {
-    const ranges = this.#options.clusterIps();
+  async #freeAddress(ranges: readonly Cidr[]): Promise<string> {
     if (this.#attempt < drawsMax) {
       const drawn = this.#drawAddress(ranges[0]!, () => true);
       if (drawn !== undefined) return drawn;
@@ -175,14 +195,15 @@ class ServiceIpAllocation {
   }
 
   /** The lower end of the range is for Services that ask for a certain address, until the rest is used up. */
-  #drawAddress(range: Ipv4Cidr, isFree: (address: string) => boolean): string | undefined {
+  #drawAddress(range: Cidr, isFree: (address: string) => boolean): string | undefined {
     const { random } = this.#options.world;
-    const last = range.size - 2;
-    const lowerBand = Math.min(Math.max(16, Math.floor(range.size / 16)), 256);
+    const size = Math.min(Number(cidrSize(range)), rangeSizeMax);
+    const last = size - 2;
+    const lowerBand = Math.min(Math.max(16, Math.floor(size / 16)), 256);
     const first = lowerBand < last ? lowerBand : 1;
-    const isOffsetFree = (offset: number) => !reservedOffsets.has(offset) && isFree(ipv4AddressAt(range, offset));
+    const isOffsetFree = (offset: number) => !reservedOffsets.has(offset) && isFree(addressAt(range, offset));
     const offset = pick(first, last, isOffsetFree, random) ?? pick(1, first - 1, isOffsetFree, random);
-    return offset === undefined ? undefined : ipv4AddressAt(range, offset);
+    return offset === undefined ? undefined : addressAt(range, offset);
   }
 
   async #freePort(chosen: ReadonlySet<number>): Promise<number> {
@@ -225,6 +246,12 @@ function sharedPort(ports: readonly ServicePort[], port: ServicePort, chosen: Re
   return twin?.nodePort !== undefined && chosen.has(twin.nodePort) ? twin.nodePort : undefined;
 }
 
+const hasSameAddresses = (spec: ServiceSpec, old: ServiceSpec | undefined): boolean =>
+  old !== undefined &&
+  (["type", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const).every((field) =>
+    equalJson(spec[field], old[field]),
+  );
+
 function usesNodePorts({ type }: ServiceSpec): boolean {
   return type === "NodePort" || type === "LoadBalancer";
 }
@@ -243,10 +270,9 @@ function claimsOf({ spec }: Service): string[] {
   ];
 }
 
-function checkAddress(ranges: readonly Ipv4Cidr[], address: string, fail: (why: string) => ApiError): void {
-  const number = parseIpv4(address);
-  if (number !== undefined && ranges.some((range) => ipv4CidrContains(range, number))) return;
-  const valid = ranges.map(formatIpv4Cidr).join(", ");
+function checkAddress(ranges: readonly Cidr[], address: string, fail: (why: string) => ApiError): void {
+  if (ranges.some((range) => cidrHas(range, address))) return;
+  const valid = ranges.map(formatCidr).join(", ");
   throw fail(`the provided IP (${address}) is not in the valid range. The range of valid IPs is ${valid}`);
 }
 
@@ -257,6 +283,6 @@ function invalidAddress(service: Service, address: string, why: string): ApiErro
   );
 }
 
-function invalidService(service: KubeObject, error: FieldError): ApiError {
-  return invalid({ group: "", kind: "Service", name: service.metadata.name ?? "" }, [error]);
+function invalidService(service: KubeObject, ...errors: readonly FieldError[]): ApiError {
+  return invalid({ group: "", kind: "Service", name: service.metadata.name ?? "" }, errors);
 }

@@ -1,7 +1,7 @@
 /** Machines that are network namespaces of this server, on a bridge. They share its processors and its memory. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { ipv4Cidr, Semaphore } from "../../../lib/base/index.ts";
+import { cidrOf, Semaphore } from "../../../lib/base/index.ts";
 import { nft, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
 import { localNetwork } from "../hosts.ts";
 import type { Provider } from "../provider.ts";
@@ -74,14 +74,12 @@ function removeScript(settings: Settings, name: string): string {
 
 /** Lets the machines reach registries, which have no route back to them. */
 function masquerade(): void {
-  const network = ipv4Cidr(localNetwork.cidr);
+  const network = cidrOf(localNetwork.cidr);
   const batch = new NftBatch().addTable(bridge).deleteTable(bridge).addTable(bridge);
   batch.addChain(bridge, "out", { type: "nat", hook: "postrouting", priority: 100 });
   batch.addRule(bridge, "out", [
-    nft.loadSourceAddress(8),
-    ...nft.inNetwork(8, "==", network),
-    nft.loadDestinationAddress(8),
-    ...nft.inNetwork(8, "!=", network),
+    ...nft.inNetwork("source", "==", network),
+    ...nft.inNetwork("destination", "!=", network),
     nft.masquerade(),
   ]);
   using socket = new NftSocket();

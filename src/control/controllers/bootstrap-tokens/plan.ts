@@ -2,6 +2,7 @@
  * Bootstrap tokens, and the ConfigMap `cluster-info` with which their owners find the cluster: a kubeconfig without
  * credentials, signed with each token. Pure.
  */
+import { joinHostPort } from "../../../lib/base/index.ts";
 import { dumpYaml, parseTime, parseYamlDocuments } from "../../../api/index.ts";
 import type { Secret } from "../../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
@@ -42,7 +43,7 @@ export function serverOf(present: string | undefined, endpoints: EndpointSlice |
   if (known) return known;
   const [address] = (endpoints?.endpoints ?? []).flatMap(({ addresses }) => addresses).sort();
   const port = endpoints?.ports?.[0]?.port;
-  return address === undefined || port === undefined ? undefined : `https://${address}:${port}`;
+  return address === undefined || port === undefined ? undefined : `https://${joinHostPort(address, port)}`;
 }
 
 function addressIn(kubeconfig: string): string | undefined {

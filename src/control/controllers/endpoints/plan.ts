@@ -1,5 +1,5 @@
-/** The Endpoints object of a Service, for clients that do not use EndpointSlices. Pure. */
-import { semanticallyEqual } from "../../../api/index.ts";
+/** The Endpoints object of a Service, for clients that do not use EndpointSlices. It has the first IP family only. Pure. */
+import { familiesOf, semanticallyEqual } from "../../../api/index.ts";
 import type {
   EndpointAddress,
   EndpointPort,
@@ -9,7 +9,7 @@ import type {
   Service,
 } from "../../../api/types/core.v1.ts";
 import { isPodReady } from "../shared/pods.ts";
-import { headlessLabel, hostnameIn, ipv4Of, isHeadless, mayBeEndpoint, portsOf } from "../shared/service-endpoints.ts";
+import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 
 const overCapacityAnnotation = "endpoints.kubernetes.io/over-capacity";
 export const endpointsManagedByLabel = "endpoints.kubernetes.io/managed-by";
@@ -64,7 +64,7 @@ function subsetsOf(service: Service, pods: readonly Pod[]) {
   const publishNotReady = service.spec?.publishNotReadyAddresses === true;
   const members: Member[] = [];
   for (const pod of pods) {
-    if (!mayBeEndpoint(pod, { terminating: publishNotReady })) continue;
+    if (!mayBeEndpoint(pod, familiesOf(service)[0]!, { terminating: publishNotReady })) continue;
     const ports = portsOf(service, pod)?.map(({ name, port, ...rest }) => ({
       ...(name ? { name } : {}),
       ...rest,
@@ -97,7 +97,7 @@ function addressOf(service: Service, pod: Pod): EndpointAddress {
   const nodeName = pod.spec?.nodeName;
   const hostname = hostnameIn(service, pod);
   return {
-    ip: ipv4Of(pod)!,
+    ip: podIpOf(pod, familiesOf(service)[0]!)!,
     ...(hostname ? { hostname } : {}),
     ...(nodeName ? { nodeName } : {}),
     targetRef: { kind: "Pod", namespace, name, uid },

@@ -36,6 +36,27 @@ const pods = (count: number, facts: PodFacts = {}): Pod[] =>
   );
 
 describe("planSlices", () => {
+  test("each IP family of the Service has slices of its own, and a released one loses them", () => {
+    const slices = new Slices();
+    const withFamilies = (...clusterIPs: string[]) => testService({ clusterIP: clusterIPs[0]!, clusterIPs });
+    const contents = () =>
+      slices.items.map(({ addressType, endpoints = [] }) => [
+        addressType,
+        ...endpoints.flatMap(({ addresses }) => addresses),
+      ]);
+    const [pod] = pods(1);
+    const dual = { ...pod!, status: { ...pod!.status, podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] } };
+    slices.apply(withFamilies("10.43.0.5", "fd00:43::5"), []);
+    expect(contents()).toEqual([["IPv4"], ["IPv6"]]);
+    slices.apply(withFamilies("10.43.0.5", "fd00:43::5"), [dual]);
+    expect(contents()).toEqual([
+      ["IPv4", "10.0.0.1"],
+      ["IPv6", "fd00::1"],
+    ]);
+    slices.apply(withFamilies("10.43.0.5"), [dual]);
+    expect(contents()).toEqual([["IPv4", "10.0.0.1"]]);
+  });
+
   test("a pod becomes an endpoint with node, zone and reference", () => {
     const slices = new Slices();
     slices.apply(testService(), [testPod("p", { ready: true, ip: "10.0.0.1" })]);

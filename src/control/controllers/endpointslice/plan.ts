@@ -1,9 +1,9 @@
 /** The EndpointSlices of a Service, made from its pods. Pure. */
-import { newControllerRef } from "../../../api/index.ts";
+import { familiesOf, newControllerRef } from "../../../api/index.ts";
 import type { Pod, Service } from "../../../api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "../../../api/types/discovery.v1.ts";
 import { isPodReady } from "../shared/pods.ts";
-import { headlessLabel, hostnameIn, ipv4Of, isHeadless, mayBeEndpoint, portsOf } from "../shared/service-endpoints.ts";
+import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 import { hintsFor } from "./hints.ts";
 import { distribute, type Group, groupKey, type SlicePlan } from "./slices.ts";
 import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
@@ -33,6 +33,7 @@ export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProbl
     name: service.metadata.name!,
     namespace: service.metadata.namespace!,
     labels: labelsFor(service),
+    families: familiesOf(service),
     ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
   });
   return { ...plan, hintsProblem };
@@ -41,18 +42,21 @@ export function planSlices(facts: SliceFacts): SlicePlan & { readonly hintsProbl
 function groupsOf({ service, pods, nodeLabels }: SliceFacts): Map<string, Group> {
   const groups = new Map<string, Group>();
   for (const pod of [...pods].sort(byName)) {
-    if (!mayBeEndpoint(pod, { terminating: true })) continue;
     const ports = portsOf(service, pod);
     if (!ports) continue;
-    const key = groupKey("IPv4", ports);
-    let group = groups.get(key);
-    if (!group) groups.set(key, (group = { addressType: "IPv4", ports, endpoints: new Map() }));
-    group.endpoints.set(pod.metadata.uid ?? pod.metadata.name!, endpointOf(service, pod, nodeLabels));
+    for (const addressType of familiesOf(service)) {
+      if (!mayBeEndpoint(pod, addressType, { terminating: true })) continue;
+      const key = groupKey(addressType, ports);
+      let group = groups.get(key);
+      if (!group) groups.set(key, (group = { addressType, ports, endpoints: new Map() }));
+      const endpoint = { addresses: [podIpOf(pod, addressType)!], ...endpointOf(service, pod, nodeLabels) };
+      group.endpoints.set(pod.metadata.uid ?? pod.metadata.name!, endpoint);
+    }
   }
   return groups;
 }
 
-function endpointOf(service: Service, pod: Pod, nodeLabels: SliceFacts["nodeLabels"]): Endpoint {
+function endpointOf(service: Service, pod: Pod, nodeLabels: SliceFacts["nodeLabels"]): Omit<Endpoint, "addresses"> {
   const { name, namespace, uid, deletionTimestamp } = pod.metadata;
   const nodeName = pod.spec?.nodeName;
   const zone = nodeName ? nodeLabels(nodeName)?.[zoneLabel] : undefined;
@@ -61,7 +65,6 @@ function endpointOf(service: Service, pod: Pod, nodeLabels: SliceFacts["nodeLabe
   const terminating = deletionTimestamp !== undefined;
   const ready = service.spec?.publishNotReadyAddresses === true || (serving && !terminating);
   return {
-    addresses: [ipv4Of(pod)!],
     conditions: { ready, serving, terminating },
     ...(hostname ? { hostname } : {}),
     targetRef: { kind: "Pod", namespace, name, uid },

@@ -2,6 +2,7 @@
  * Distributes endpoints over EndpointSlices. Present slices keep their valid endpoints, so a change of one endpoint needs a
  * write of one slice only. Pure.
  */
+import type { IpFamily } from "../../../lib/base/index.ts";
 import { type KubeObject, semanticallyEqual } from "../../../api/index.ts";
 import type { Endpoint, EndpointPort, EndpointSlice } from "../../../api/types/discovery.v1.ts";
 
@@ -27,6 +28,8 @@ export interface SliceTemplate {
   /** The names of new slices begin with it. */
   readonly name: string;
   readonly namespace: string;
+  /** Each of them has a slice, also without endpoints. */
+  readonly families: readonly IpFamily[];
   readonly labels: Readonly<Record<string, string>>;
   readonly ownerReferences: NonNullable<KubeObject["metadata"]["ownerReferences"]>;
 }
@@ -67,7 +70,10 @@ export function distribute(
   const occupied = filled.filter((each) => each.endpoints.length > 0);
   const empty = filled.filter((each) => each.endpoints.length === 0);
   // A Service always has a slice, which can be empty. So clients can tell "no endpoints" from "not known yet".
-  if (occupied.length === 0 && fresh.length === 0) fresh.push({ addressType: "IPv4", ports: [], endpoints: [] });
+  const served = new Set([...occupied.map(({ slice }) => slice), ...fresh].map(({ addressType }) => addressType));
+  for (const addressType of template.families) {
+    if (!served.has(addressType)) fresh.push({ addressType, ports: [], endpoints: [] });
+  }
 
   // A slice that would be deleted takes the content of a new one. That is one write, and no reader sees both slices.
   const create: EndpointSlice[] = [];

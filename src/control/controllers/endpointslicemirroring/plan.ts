@@ -1,4 +1,5 @@
 /** EndpointSlices with the content of an Endpoints object that a user manages. Pure. */
+import { familyOf } from "../../../lib/base/index.ts";
 import { newControllerRef } from "../../../api/index.ts";
 import type { EndpointAddress, Endpoints, Service } from "../../../api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "../../../api/types/discovery.v1.ts";
@@ -27,7 +28,10 @@ export function isMirrored(endpoints: Endpoints | undefined, service: Service | 
 
 export function planMirror(endpoints: Endpoints, present: readonly EndpointSlice[]): SlicePlan {
   const { name = "", namespace = "", labels = {} } = endpoints.metadata;
-  return distribute(groupsOf(endpoints), present, {
+  const groups = groupsOf(endpoints);
+  return distribute(groups, present, {
+    // Endpoints without addresses do not tell their family.
+    families: groups.size === 0 ? ["IPv4"] : [],
     ...{ name, namespace },
     labels: { ...labels, [serviceNameLabel]: name, [managedByLabel]: mirroredBy },
     ownerReferences: [newControllerRef(endpoints, { apiVersion: "v1", kind: "Endpoints" })],
@@ -42,7 +46,7 @@ function groupsOf({ subsets = [] }: Endpoints): Map<string, Group> {
       ...notReadyAddresses.map((address) => ({ address, ready: false })),
     ];
     for (const { address, ready } of all.slice(0, addressesMax)) {
-      const addressType = address.ip.includes(":") ? "IPv6" : "IPv4";
+      const addressType = familyOf(address.ip);
       const own = ports.map(({ name = "", protocol = "TCP", port, appProtocol }) => ({
         ...{ name, protocol, port },
         ...(appProtocol ? { appProtocol } : {}),

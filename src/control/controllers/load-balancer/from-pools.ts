@@ -1,25 +1,23 @@
-/** Services with an address of their own, from the address pools. Pure. */
-import { announcersOf, keyOf } from "../../../api/index.ts";
+/** Services with an address of their own in each of their IP families, from the address pools. Pure. */
+import { canonicalIp, familyOf, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
+import { announcersOf, familiesOf, keyOf } from "../../../api/index.ts";
 import type { Node, Service } from "../../../api/types/core.v1.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import { type Balance, type BalancerFacts, type Balances, ingressOf, nodesFor, noNodes } from "./facts.ts";
-import { grantAddresses } from "./pools.ts";
+import { type AddressGrant, grantAddresses } from "./pools.ts";
 
 /** MetalLB's annotation, under its present and its former name. It may list an address for each IP family. */
 const addressAnnotations = ["metallb.io/loadBalancerIPs", "metallb.universe.tf/loadBalancerIPs"];
 
 export function balanceFromPools(services: readonly Service[], facts: BalancerFacts): Balances {
-  const ofNodes = new Set(facts.nodes.flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address));
-  const claims = services.map((service) => ({
-    service: keyOf(service),
-    createdAt: service.metadata.creationTimestamp ?? "",
-    requested: requestedAddress(service),
-    held: ingressOf(service)[0]?.ip,
-  }));
-  // The addresses of Services are IPv4.
-  const ranges = (facts.pools?.ranges ?? []).filter(({ family }) => family === "IPv4");
-  const grants = grantAddresses(claims, ranges, (address) => ofNodes.has(address));
-  const served = services.filter((service) => "address" in grants.get(keyOf(service))!);
+  const byFamily = new Map(ipFamilies.map((family) => [family, grantsOf(family, services, facts)]));
+  /** A Service with two families is served as soon as it has one address. */
+  const outcomeOf = (service: Service): Balance => {
+    const grants = familiesOf(service).map((family) => byFamily.get(family)!.get(keyOf(service))!);
+    const ingress = grants.flatMap((grant) => ("address" in grant ? [{ ip: grant.address, ipMode: "VIP" }] : []));
+    return { ingress, ...grants.find((grant) => "problem" in grant) };
+  };
+  const served = services.filter((service) => outcomeOf(service).ingress.length > 0);
   const namesOf = (nodes: readonly Node[]): ReadonlySet<string> => new Set(nodes.map(({ metadata }) => metadata.name!));
   const all = namesOf(facts.eligible);
   const announcers = chooseAnnouncers(
@@ -31,16 +29,41 @@ export function balanceFromPools(services: readonly Service[], facts: BalancerFa
   );
   return services.map((service): readonly [string, Balance] => {
     const key = keyOf(service);
-    const grant = grants.get(key)!;
-    if ("problem" in grant) return [key, { ingress: [], ...grant }];
-    const ingress = [{ ip: grant.address, ipMode: "VIP" }];
-    const chosen = announcers.get(key)!;
-    return [key, chosen.length === 0 ? { ingress, problem: noNodes } : { ingress, announcers: chosen }];
+    const outcome = outcomeOf(service);
+    const chosen = announcers.get(key);
+    if (chosen === undefined) return [key, outcome];
+    return [key, chosen.length === 0 ? { ...outcome, problem: noNodes } : { ...outcome, announcers: chosen }];
   });
 }
 
-/** The address that the Service must have. */
-export function requestedAddress({ metadata: { annotations }, spec }: Service): string | undefined {
+/** By key of the Service, for those that have this family. */
+function grantsOf(
+  family: IpFamily,
+  services: readonly Service[],
+  facts: BalancerFacts,
+): ReadonlyMap<string, AddressGrant> {
+  const ofNodes = new Set(facts.nodes.flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address));
+  const isOfFamily = (address = ""): boolean => familyOf(address) === family;
+  const claims = services
+    .filter((service) => familiesOf(service).includes(family))
+    .map((service) => ({
+      service: keyOf(service),
+      createdAt: service.metadata.creationTimestamp ?? "",
+      requested: requestedAddresses(service).find(isOfFamily),
+      held: ingressOf(service).find(({ ip }) => isOfFamily(ip))?.ip,
+    }));
+  const ranges = (facts.pools?.ranges ?? []).filter((range) => range.family === family);
+  return grantAddresses(claims, ranges, (address) => ofNodes.has(address));
+}
+
+/** The addresses that the Service must have. Those of families that it lacks are ignored. */
+export function requestedAddresses(service: Service): readonly string[] {
+  const {
+    metadata: { annotations },
+    spec,
+  } = service;
   const listed = addressAnnotations.flatMap((name) => annotations?.[name]?.split(",") ?? []).map((each) => each.trim());
-  return [...listed, spec?.loadBalancerIP ?? ""].find((address) => address !== "" && !address.includes(":"));
+  return [...listed, spec?.loadBalancerIP ?? ""]
+    .filter((address) => address !== "" && familiesOf(service).includes(familyOf(address)))
+    .map((address) => canonicalIp(address) ?? address);
 }

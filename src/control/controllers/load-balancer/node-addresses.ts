@@ -1,7 +1,8 @@
 /** The addresses of nodes that load balancing uses. Pure. */
+import { nodeAddressOf } from "../../../api/index.ts";
 import type { Node } from "../../../api/types/core.v1.ts";
 import type { InformerChange } from "../../../api/client/index.ts";
-import { equalJson } from "../../../lib/base/index.ts";
+import { equalJson, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
 import { isNodeReady } from "../node/health.ts";
 
 const excludeLabel = "node.kubernetes.io/exclude-from-external-load-balancers";
@@ -19,17 +20,15 @@ export function concernsAddresses(change: InformerChange<Node>): boolean {
   return change.type !== "updated" || !equalJson(usedOf(change.old), usedOf(change.object));
 }
 
-/** For each node its external address, else its internal one. External ones first, then by the name of the node. */
-export function addressesOf(nodes: readonly Node[]): string[] {
+/** Family by family, for each node its external address, else its internal one. External ones first, then by the name of the node. */
+export function addressesOf(nodes: readonly Node[], families: readonly IpFamily[] = ipFamilies): string[] {
   const byName = nodes.toSorted((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
-  const external = byName.map((node) => addressOf(node, "ExternalIP"));
-  const internal = byName.flatMap((node, index) =>
-    external[index] === undefined ? [addressOf(node, "InternalIP")] : [],
-  );
-  const found = [...external, ...internal].filter((address) => address !== undefined);
-  return [...new Set(found)].slice(0, addressesMax);
-}
-
-function addressOf({ status }: Node, type: string): string | undefined {
-  return status?.addresses?.find((each) => each.type === type && !each.address.includes(":"))?.address;
+  return families.flatMap((family) => {
+    const external = byName.map((node) => nodeAddressOf(node, "ExternalIP", family));
+    const internal = byName.flatMap((node, index) =>
+      external[index] === undefined ? [nodeAddressOf(node, "InternalIP", family)] : [],
+    );
+    const found = [...external, ...internal].filter((address) => address !== undefined);
+    return [...new Set(found)].slice(0, addressesMax);
+  });
 }

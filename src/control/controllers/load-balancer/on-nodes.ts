@@ -4,7 +4,8 @@
  * The status lists the ports that a Service has been given. The Service proxies open only these, so two Services never
  * get the packets of each other, whatever a proxy has heard first.
  */
-import { keyOf } from "../../../api/index.ts";
+import { familyOf } from "../../../lib/base/index.ts";
+import { familiesOf, keyOf } from "../../../api/index.ts";
 import type { PortStatus, Service, ServicePort } from "../../../api/types/core.v1.ts";
 import {
   type Balance,
@@ -28,7 +29,9 @@ export function balanceOnNodes(services: readonly Service[], facts: BalancerFact
   return services.map((service) => {
     const key = keyOf(service);
     const nodes = nodesFor(service, facts);
-    return [key, balance(service, grants.get(key)!, nodes === facts.eligible ? ofAll : addressesOf(nodes))];
+    const all = nodes === facts.eligible ? ofAll : addressesOf(nodes);
+    const addresses = familiesOf(service).flatMap((family) => all.filter((address) => familyOf(address) === family));
+    return [key, balance(service, grants.get(key)!, addresses)];
   });
 }
 

@@ -51,6 +51,25 @@ function balance(
 const addresses = (...of: Parameters<typeof balance>) => balance(...of)[0]!.ingress.map(({ ip }) => ip);
 
 describe("addresses", () => {
+  test("are of the IP families of the Service, in their order", () => {
+    const dual = balancer("a", [80], { clusterIPs: ["fd00:43::5", "10.43.0.5"], loadBalancerIP: "2001:DB8::0101" });
+    const nodes = [node("n1", "10.0.0.1"), node("n2", "2001:db8::2")];
+    expect(addresses([dual], nodes)).toEqual(["2001:db8::2", "10.0.0.1"]);
+    expect(addresses([balancer("a", [80])], nodes)).toEqual(["10.0.0.1"]);
+    const pools = (...ranges: string[]) => ({ pools: { ranges: ranges.map((each) => parseRange(each)!), since: "" } });
+    expect(addresses([dual], nodes, [], pools("192.0.2.1", "2001:db8::100/120"))).toEqual([
+      "2001:db8::101",
+      "192.0.2.1",
+    ]);
+    expect(balance([dual], nodes, [], pools("192.0.2.1"))).toMatchObject([
+      {
+        ingress: [{ ip: "192.0.2.1" }],
+        announcers: ["n1", "n2"],
+        problem: "the address 2001:db8::101 is in no address pool",
+      },
+    ]);
+  });
+
   test("external ones first, and each node once", () => {
     expect(addresses([balancer("a", [80])])).toEqual(["203.0.113.2", "10.0.0.1", "10.0.0.3"]);
   });

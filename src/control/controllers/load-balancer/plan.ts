@@ -6,7 +6,7 @@
  */
 import type { Service } from "../../../api/types/core.v1.ts";
 import { type Balance, type BalancerFacts, ingressOf } from "./facts.ts";
-import { balanceFromPools, requestedAddress } from "./from-pools.ts";
+import { balanceFromPools, requestedAddresses } from "./from-pools.ts";
 import { isEligible } from "./node-addresses.ts";
 import { balanceOnNodes } from "./on-nodes.ts";
 
@@ -28,5 +28,5 @@ function usesPools(service: Service, { pools }: Pick<BalancerFacts, "pools">): b
   if (pools === undefined) return false;
   const isOnNodes = ingressOf(service).some(({ ports }) => ports !== undefined);
   const isOlder = (service.metadata.creationTimestamp ?? "") < pools.since;
-  return !(isOnNodes && isOlder) || requestedAddress(service) !== undefined;
+  return !(isOnNodes && isOlder) || requestedAddresses(service).length > 0;
 }

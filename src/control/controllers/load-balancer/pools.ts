@@ -1,6 +1,14 @@
 /** Which addresses the pools have, and which Service gets which of them. Pure. */
 import type { AddressPool } from "../../../api/index.ts";
-import { formatIp, type IpAddress, type IpFamily, parseCidr, parseIp } from "../../../lib/base/index.ts";
+import {
+  cidrSize,
+  formatIp,
+  type IpAddress,
+  type IpFamily,
+  networkOf,
+  parseCidr,
+  parseIp,
+} from "../../../lib/base/index.ts";
 
 export interface AddressRange {
   readonly family: IpFamily;
@@ -24,10 +32,9 @@ export interface UsablePools {
  * Of two pools that overlap, the older one is used. `taken`: networks with other uses, by what they are for.
  */
 export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<string, string>): UsablePools {
-  const owners: { readonly name: string; readonly range: AddressRange }[] = [...taken].map(([purpose, cidr]) => ({
-    name: purpose,
-    range: parseRange(cidr)!,
-  }));
+  const owners: { readonly name: string; readonly range: AddressRange }[] = [...taken].flatMap(([name, cidrs]) =>
+    cidrs.split(",").map((cidr) => ({ name, range: parseRange(cidr)! })),
+  );
   const ranges: AddressRange[] = [];
   const reports = new Map<string, PoolReport>();
   for (const { metadata, spec } of pools.toSorted(byAge)) {
@@ -120,9 +127,8 @@ function* freeAddresses(
 export function parseRange(text: string): AddressRange | undefined {
   const cidr = parseCidr(text);
   if (cidr) {
-    const hostBits = BigInt((cidr.family === "IPv4" ? 32 : 128) - cidr.prefixLength);
-    const first = (cidr.value >> hostBits) << hostBits;
-    return { family: cidr.family, first, last: first + (1n << hostBits) - 1n };
+    const first = networkOf(cidr).value;
+    return { family: cidr.family, first, last: first + cidrSize(cidr) - 1n };
   }
   const [from, to, ...rest] = text.split("-").map(parseIp);
   const end = text.includes("-") ? to : from;

@@ -1,16 +1,16 @@
 /**
- * Divides the IPv4 range of the cluster into equal ranges for nodes. Pure. The cost does not depend on the number of
+ * Divides a range of the cluster into equal ranges for nodes. Pure. The cost does not depend on the number of
  * nodes.
  */
 
-import { formatIpv4, parseIpv4Cidr } from "../../../lib/base/index.ts";
+import { addressBits, type Cidr, cidrSize, formatCidr, networkOf, parseCidr } from "../../../lib/base/index.ts";
 
 export class CidrPool {
-  readonly #baseAddress: number;
+  readonly #cluster: Cidr;
   readonly #nodePrefixLength: number;
   /** Number of ranges, and addresses in each. */
   readonly #count: number;
-  readonly #size: number;
+  readonly #size: bigint;
   /** Nodes by range. A range can have several nodes, because nodes can come with ranges of their own. */
   readonly #holders = new Map<number, Set<string>>();
   readonly #held = new Map<string, readonly number[]>();
@@ -18,27 +18,27 @@ export class CidrPool {
   #lowest = 0;
 
   /** Throws if the ranges do not fit, which is an error in the configuration. */
-  constructor(clusterCidr: string, nodePrefixLength: number) {
-    const range = parseIpv4Cidr(clusterCidr);
-    if (!range || nodePrefixLength < range.prefixLength || nodePrefixLength > 32) {
-      throw new TypeError(`cannot cut /${nodePrefixLength} ranges out of ${clusterCidr}`);
+  constructor(cluster: Cidr, nodePrefixLength: number) {
+    if (nodePrefixLength < cluster.prefixLength || nodePrefixLength > addressBits[cluster.family]) {
+      throw new TypeError(`cannot cut /${nodePrefixLength} ranges out of ${formatCidr(cluster)}`);
     }
-    this.#baseAddress = range.network;
+    this.#cluster = cluster;
     this.#nodePrefixLength = nodePrefixLength;
-    this.#count = 2 ** (nodePrefixLength - range.prefixLength);
-    this.#size = 2 ** (32 - nodePrefixLength);
+    this.#count = 2 ** (nodePrefixLength - cluster.prefixLength);
+    this.#size = cidrSize({ ...cluster, prefixLength: nodePrefixLength });
   }
 
   /** Assigns the lowest free range to the node. Undefined if there is none. */
   take(node: string): string | undefined {
     while (this.#holders.has(this.#lowest)) this.#lowest += 1;
     if (this.#lowest >= this.#count) return undefined;
-    const range = `${formatIpv4(this.#baseAddress + this.#lowest * this.#size)}/${this.#nodePrefixLength}`;
+    const value = this.#cluster.value + BigInt(this.#lowest) * this.#size;
+    const range = formatCidr({ ...this.#cluster, value, prefixLength: this.#nodePrefixLength });
     this.hold(node, [range]);
     return range;
   }
 
-  /** The node has exactly these ranges. */
+  /** The node has exactly these ranges. Those of the other IP family are ignored. */
   hold(node: string, ranges: readonly string[]): void {
     for (const index of this.#held.get(node) ?? []) {
       const holders = this.#holders.get(index)!;
@@ -59,11 +59,13 @@ export class CidrPool {
 
   /** All ranges that overlap with this one. */
   #indexesOf(text: string): readonly number[] {
-    const range = parseIpv4Cidr(text);
-    if (!range) return [];
-    const indexOf = (address: number) => Math.floor((address - this.#baseAddress) / this.#size);
-    const first = Math.max(0, indexOf(range.network));
-    const last = Math.min(this.#count - 1, indexOf(range.network + range.size - 1));
+    const range = parseCidr(text);
+    if (range?.family !== this.#cluster.family) return [];
+    const start = networkOf(range).value - this.#cluster.value;
+    const end = start + cidrSize(range) - 1n;
+    if (end < 0n) return [];
+    const first = Math.max(0, Number(start / this.#size));
+    const last = Math.min(this.#count - 1, Number(end / this.#size));
     return Array.from({ length: Math.max(0, last - first + 1) }, (_, offset) => first + offset);
   }
 }

@@ -1,4 +1,6 @@
-/** Assigns a range of pod addresses to each node. */
+/** Assigns each node a range of pod addresses in each IP family of the cluster. */
+import { cidrsOf } from "../../../lib/base/index.ts";
+import { nodePrefixLength } from "../../../api/index.ts";
 import { resourceReferences } from "../../../api/client/index.ts";
 import { defineController } from "../controller.ts";
 import { unlessChanged } from "../shared/writes.ts";
@@ -15,13 +17,16 @@ export const nodeIpamController = defineController({
   concurrency: 50,
   permissions: [{ apiGroups: [""], resources: ["nodes"], verbs: ["get", "list", "update", "watch"] }],
   setUp({ client, recorder, options }, nodes) {
-    const pool = new CidrPool(options.clusterCidr, options.nodeCidrMaskSize ?? 24);
+    const pools = cidrsOf(options.clusterCidr).map((range) => new CidrPool(range, nodePrefixLength(range)));
+    const hold = (node: string, ranges: readonly string[]): void => {
+      for (const pool of pools) pool.hold(node, ranges);
+    };
     /** Ranges that are written, but that the informer does not show yet. */
-    const assigned = new Map<string, string>();
+    const assigned = new Map<string, string[]>();
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
       const ranges = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
       if (type !== "deleted" && ranges.length === 0) return;
-      pool.hold(metadata.name!, type === "deleted" ? [] : ranges);
+      hold(metadata.name!, type === "deleted" ? [] : ranges);
       assigned.delete(metadata.name!);
     });
 
@@ -31,14 +36,15 @@ export const nodeIpamController = defineController({
         await Promise.resolve();
         const node = nodes.get(name);
         if (!node || node.spec?.podCIDR || node.metadata.deletionTimestamp) return;
-        const podCIDR = assigned.get(name) ?? pool.take(name);
-        if (!podCIDR) {
+        const podCIDRs = assigned.get(name) ?? pools.flatMap((pool) => pool.take(name) ?? []);
+        if (podCIDRs.length < pools.length) {
+          hold(name, []);
           const message = `Node ${name} status is now: CIDRNotAvailable`;
           recorder.event(node, { type: "Normal", reason: "CIDRNotAvailable", message });
           throw new Error(`no pod range is left for node ${name} in ${options.clusterCidr}`);
         }
-        assigned.set(name, podCIDR);
-        const spec = { ...node.spec, podCIDR, podCIDRs: [podCIDR] };
+        assigned.set(name, podCIDRs);
+        const spec = { ...node.spec, podCIDR: podCIDRs[0]!, podCIDRs };
         await unlessChanged(client.update(nodeResource, { ...node, spec }));
       },
     };

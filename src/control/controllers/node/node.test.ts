@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { cidrOf } from "../../../lib/base/index.ts";
 import { formatTime } from "../../../api/index.ts";
 import type { Node, NodeCondition, Taint, Toleration } from "../../../api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
@@ -166,7 +167,7 @@ test("a pod that its silent node has not accepted is replaced if a controller ow
 
 describe("ranges for nodes", () => {
   const taken = (...ranges: string[]) => {
-    const pool = new CidrPool("10.42.0.0/22", 24);
+    const pool = new CidrPool(cidrOf("10.42.0.0/22"), 24);
     for (const [index, range] of ranges.entries()) pool.hold(`node-${index}`, [range]);
     return pool.take("new");
   };
@@ -176,11 +177,11 @@ describe("ranges for nodes", () => {
     expect(taken("10.42.0.0/24", "10.42.2.0/24")).toBe("10.42.1.0/24");
     expect(taken("10.42.0.0/23", "10.42.2.0/25", "10.42.3.7/32")).toBeUndefined();
     expect(taken("", "192.0.2.0/24", "fd00::/64")).toBe("10.42.0.0/24");
-    expect(() => new CidrPool("10.42.0.0/25", 24)).toThrow("cannot cut /24");
+    expect(() => new CidrPool(cidrOf("10.42.0.0/25"), 24)).toThrow("cannot cut /24");
   });
 
   test("are free again when their last node is gone", () => {
-    const pool = new CidrPool("10.42.0.0/22", 24);
+    const pool = new CidrPool(cidrOf("10.42.0.0/22"), 24);
     for (const name of ["a", "b", "c"]) pool.take(name);
     pool.hold("twin", ["10.42.1.0/24"]);
     pool.hold("b", []);
@@ -192,7 +193,7 @@ describe("ranges for nodes", () => {
   test("are never assigned twice", () => {
     fc.assert(
       fc.property(fc.integer({ min: 16, max: 24 }), fc.integer({ min: 0, max: 6 }), (prefixLength, bits) => {
-        const pool = new CidrPool(`10.0.0.0/${prefixLength}`, prefixLength + bits);
+        const pool = new CidrPool(cidrOf(`10.0.0.0/${prefixLength}`), prefixLength + bits);
         const given: string[] = [];
         for (let next = pool.take("0"); next; next = pool.take(`${given.length}`)) given.push(next);
         expect(new Set(given).size).toBe(2 ** bits);

@@ -1,4 +1,5 @@
 /** For Endpoints and EndpointSlices: which pods are endpoints of a Service, with which address and ports. Pure. */
+import { familyOf, type IpFamily } from "../../../lib/base/index.ts";
 import { isSidecar, selectorFromLabels, type Selector } from "../../../api/index.ts";
 import type { Container, Pod, Service } from "../../../api/types/core.v1.ts";
 import type { EndpointPort } from "../../../api/types/discovery.v1.ts";
@@ -20,13 +21,13 @@ export function isHeadless(service: Service): boolean {
   return service.spec?.clusterIP === "None";
 }
 
-export function ipv4Of(pod: Pod): string | undefined {
+export function podIpOf(pod: Pod, family: IpFamily): string | undefined {
   const addresses = [...(pod.status?.podIPs ?? []).map((each) => each.ip), pod.status?.podIP];
-  return addresses.find((each) => each !== undefined && each !== "" && !each.includes(":"));
+  return addresses.find((each) => each !== undefined && each !== "" && familyOf(each) === family);
 }
 
-export function mayBeEndpoint(pod: Pod, include: { readonly terminating: boolean }): boolean {
-  if (isPodTerminal(pod) || !ipv4Of(pod)) return false;
+export function mayBeEndpoint(pod: Pod, family: IpFamily, include: { readonly terminating: boolean }): boolean {
+  if (isPodTerminal(pod) || !podIpOf(pod, family)) return false;
   return include.terminating || !pod.metadata.deletionTimestamp;
 }
 

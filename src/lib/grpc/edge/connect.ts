@@ -2,7 +2,7 @@
 import type { Socket, SocketHandler } from "bun";
 import { checkServerIdentity } from "node:tls";
 import type { PeerCertificate } from "node:tls";
-import type { World } from "../../base/index.ts";
+import { joinHostPort, type World } from "../../base/index.ts";
 import { ClientConnection } from "../client-connection.ts";
 import type { CallEvents, ClientCall, ClientMethod } from "../client-connection.ts";
 import type { Init } from "../proto.ts";
@@ -174,7 +174,7 @@ function newState(
 ): State {
   let isOver = false;
   const connection = new ClientConnection({
-    authority: `${hostname.includes(":") ? `[${hostname}]` : hostname}:${port}`,
+    authority: joinHostPort(hostname, port),
     scheme: tls === undefined ? "http" : "https",
     onOutput: () => writer.schedule(),
     ...events,

@@ -1,7 +1,7 @@
 /** An HTTP server on a TCP port, with or without TLS. Clients choose between HTTP/1.1 and HTTP/2. */
 import type { Socket, TCPSocketListener } from "bun";
 import { createSecureContext } from "node:tls";
-import { tlsCiphers } from "../../base/index.ts";
+import { tlsCiphers, withoutMapping } from "../../base/index.ts";
 import { openFilesMax } from "../../base/edge.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import { Http1ServerConnection } from "../http1/server-connection.ts";
@@ -84,7 +84,7 @@ class Link implements LimitedConnection {
 
   constructor(socket: Socket<Link>) {
     this.#socket = socket;
-    this.address = socket.remoteAddress;
+    this.address = withoutMapping(socket.remoteAddress);
   }
 
   begin(connection: ServerConnection, limits: ClientLimits): void {

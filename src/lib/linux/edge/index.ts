@@ -4,7 +4,7 @@ export { type DiskSpace, measureDiskUsage } from "./disk-usage.ts";
 export { watchDirectory } from "./inotify.ts";
 export * from "./mounts.ts";
 export * from "./namespaces.ts";
-export { PacketSocket } from "./packet-socket.ts";
+export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";
 export * from "./system-call.ts";

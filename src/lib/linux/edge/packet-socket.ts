@@ -7,19 +7,23 @@ const AF_PACKET = 17;
 const datagramNonblockCloexec = 2 | 0o4000 | 0o2000000;
 const packetBytesMax = 2048;
 
+/** A packet passes if the byte at each offset has one of the values. */
+export type PacketFilter = readonly { readonly offset: number; readonly values: readonly number[] }[];
+
 export class PacketSocket implements Disposable {
   readonly #fd: number;
   readonly #protocol: number;
   readonly #interfaceIndex: number;
 
   /** `protocol`: the EtherType, like 0x0806 for ARP. Needs CAP_NET_RAW. */
-  constructor(protocol: number, interfaceIndex: number) {
+  constructor(protocol: number, interfaceIndex: number, filter?: PacketFilter) {
     this.#protocol = protocol;
     this.#interfaceIndex = interfaceIndex;
     const inNetworkOrder = ((protocol & 255) << 8) | (protocol >> 8);
     this.#fd = systemCall("socket", "packet socket", AF_PACKET, datagramNonblockCloexec, inNetworkOrder);
     const arena = new Arena();
     try {
+      if (filter !== undefined) attachFilter(this.#fd, filter, arena);
       systemCall("bind", "bind packet socket", this.#fd, arena.bytes(this.#address()), addressBytes);
     } catch (error) {
       closeSync(this.#fd);
@@ -68,3 +72,46 @@ export class PacketSocket implements Disposable {
 }
 
 const addressBytes = 20;
+
+/** As a program of classic BPF (socket(7), SO_ATTACH_FILTER). */
+function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
+  const [loadByte, jumpIfEqual, finish] = [0x30, 0x15, 0x06];
+  const instruction = (code: number, operand: number, skipped = 0) => [code | (skipped << 16), operand];
+  const words = filter.flatMap(({ offset, values }) => [
+    ...instruction(loadByte, offset),
+    ...values.flatMap((value, index) => instruction(jumpIfEqual, value, values.length - index)),
+    ...instruction(finish, 0),
+  ]);
+  const program = Int32Array.of(...words, ...instruction(finish, packetBytesMax));
+  const header = BigInt64Array.of(BigInt(program.length / 2), BigInt(arena.bytes(program)));
+  const [solSocket, soAttachFilter] = [1, 26];
+  systemCall(
+    "setsockopt",
+    "attach packet filter",
+    fd,
+    solSocket,
+    soAttachFilter,
+    arena.bytes(header),
+    header.byteLength,
+  );
+}
+
+/**
+ * Makes the device, and switches that follow MLD, deliver the packets of an IPv6 multicast group. Returns the function that
+ * leaves the group.
+ */
+export function joinMulticastGroup(group: Uint8Array, interfaceIndex: number): () => void {
+  const [afInet6, solIpv6, joinGroup] = [10, 41, 20];
+  const fd = systemCall("socket", "multicast socket", afInet6, datagramNonblockCloexec, 0);
+  const request = Uint8Array.of(...group, ...new Uint8Array(Int32Array.of(interfaceIndex).buffer));
+  const arena = new Arena();
+  try {
+    systemCall("setsockopt", "join multicast group", fd, solIpv6, joinGroup, arena.bytes(request), request.length);
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  } finally {
+    arena.release();
+  }
+  return () => closeSync(fd);
+}

@@ -1,1 +1,1 @@
-export { arpDeviceFor, openArpDevice } from "./arp-device.ts";
+export { neighbourDeviceFor, openNeighbourDevice } from "./neighbour-device.ts";

@@ -65,7 +65,7 @@ describe.skipIf(!isRoot)("DNS address", () => {
       address,
     };
     using route = new RouteSocket();
-    const claimed = () => route.addresses().some((each) => each.address === `${address}/32`);
+    const claimed = () => route.addresses("IPv4").some((each) => each.address === `${address}/32`);
     const dns = createDns(options);
     await dns.start();
     expect(await ask(pod, "web.default.svc.cluster.local")).toEqual(["10.43.0.80"]);

@@ -2,7 +2,15 @@
 import type { Informer } from "../../../api/client/index.ts";
 import type { Service } from "../../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
-import { ipv4Cidr, type Logger, type World } from "../../../lib/base/index.ts";
+import {
+  cidrOf,
+  familyOf,
+  hostCidr,
+  isLoopbackIp,
+  joinHostPort,
+  type Logger,
+  type World,
+} from "../../../lib/base/index.ts";
 import { isErrno, RouteSocket } from "../../../lib/netlink/index.ts";
 import { DnsServer, type DnsServerStats } from "../server.ts";
 import { createLiveZone, type LiveZone } from "../zone.ts";
@@ -72,7 +80,7 @@ class NodeDns implements Dns {
       endpointSlices: options.endpointSlices,
       domain,
       address,
-      networks: networks.map(ipv4Cidr),
+      networks: networks.map(cidrOf),
     });
     this.#upstream = new HostUpstream({
       world,
@@ -137,30 +145,28 @@ class NodeDns implements Dns {
   }
 }
 
-const isLoopback = (address: string): boolean => address.startsWith("127.");
-
 /** Puts the address on `lo` with host scope: the kernel never chooses it as the source of packets to other machines. */
 function claimAddress(address: string): void {
-  if (isLoopback(address)) return;
+  if (isLoopbackIp(address)) return;
   using route = new RouteSocket();
   const taken = `${address}/`;
-  if (route.addresses().some((each) => each.address.startsWith(taken))) return;
+  if (route.addresses(familyOf(address)).some((each) => each.address.startsWith(taken))) return;
   const loopback = route.link("lo");
   if (loopback === undefined) throw new Error("this network namespace has no lo");
   if (!loopback.up) route.setUp(loopback.index);
-  route.addAddress({ interfaceIndex: loopback.index, address: `${address}/32`, scope: "host" });
+  route.addAddress({ interfaceIndex: loopback.index, address: hostCidr(address), scope: "host" });
 }
 
 /** Removes the address that a server of an earlier run has put on `lo`. */
 export async function destroyDns({ address }: { readonly address: string }): Promise<void> {
-  if (isLoopback(address)) return;
+  if (isLoopbackIp(address)) return;
   using route = new RouteSocket();
   const loopback = route.link("lo");
-  if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback.index, address: `${address}/32` });
+  if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback.index, address: hostCidr(address) });
 }
 
 function explain(error: unknown, address: string, port: number): string {
-  const where = `${address}:${port}`;
+  const where = joinHostPort(address, port);
   if (isErrno(error, "EPERM")) return `cannot put the DNS address ${address} on this machine: it needs root`;
   const code = (error as { code?: string }).code;
   if (code === "EADDRINUSE") return `another program answers DNS on ${where}; stop it, or give --dns-address another`;

@@ -1,6 +1,6 @@
 /** Asks the host's name servers, over UDP or TCP. Edge file (sockets, /etc/resolv.conf). */
 import { readFileSync, statSync } from "node:fs";
-import { concatBytes, type World } from "../../../lib/base/index.ts";
+import { anyAddress, concatBytes, familyOf, joinHostPort, type World } from "../../../lib/base/index.ts";
 import { nameServers } from "../resolv-conf.ts";
 import type { Transport, Upstream } from "../server.ts";
 import { decodeQuestion, u16 } from "../wire.ts";
@@ -143,11 +143,12 @@ class UdpAsker {
   static async open(world: World, server: string, port: number): Promise<UdpAsker> {
     const asker = new UdpAsker(world, server);
     asker.#socket = await Bun.udpSocket({
+      hostname: anyAddress[familyOf(server)],
       connect: { hostname: server, port },
       binaryType: "uint8array",
       socket: {
         data: (_socket, bytes) => asker.#receive(bytes),
-        error: () => asker.#fail(new Error(`no DNS server answers on ${server}:${port}`)),
+        error: () => asker.#fail(new Error(`no DNS server answers on ${joinHostPort(server, port)}`)),
       },
     });
     return asker;

@@ -3,6 +3,7 @@ import { connect as connectHttp2, constants } from "node:http2";
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { connect } from "node:net";
+import { joinHostPort } from "../../../lib/base/index.ts";
 import type { HttpProbeRequest, HttpProbeResponse } from "../host.ts";
 
 const bodyBytesMax = 10 * 1024;
@@ -72,9 +73,9 @@ export function connectTcp({
       if (error) reject(error);
       else resolve();
     };
-    const timer = setTimeout(() => finish(new Error(`dial tcp ${host}:${port}: i/o timeout`)), timeoutMs);
+    const timer = setTimeout(() => finish(new Error(`dial tcp ${joinHostPort(host, port)}: i/o timeout`)), timeoutMs);
     socket.on("connect", () => finish());
-    socket.on("error", (error: NodeJS.ErrnoException) => finish(new Error(dialError(`${host}:${port}`, error))));
+    socket.on("error", (error: NodeJS.ErrnoException) => finish(new Error(dialError(joinHostPort(host, port), error))));
   });
 }
 
@@ -105,7 +106,7 @@ export function checkGrpc({
   readonly service: string;
   readonly timeoutMs: number;
 }): Promise<number> {
-  const authority = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const authority = joinHostPort(host, port);
   return new Promise((resolve, reject) => {
     const session = connectHttp2(`http://${authority}`);
     const finish = (result: number | Error) => {

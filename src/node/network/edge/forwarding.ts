@@ -5,14 +5,20 @@
  * Edge file.
  */
 import { readFileSync } from "node:fs";
-import type { Logger } from "../../../lib/base/index.ts";
+import type { IpFamily, Logger } from "../../../lib/base/index.ts";
 import { nft, NftBatch, type NftChain, type NftSocket } from "../../../lib/netlink/index.ts";
 
 const NF_INET_FORWARD = 2;
 /** The table of iptables-nft, which Docker and ufw use, too. */
 const iptablesTable = "filter";
+const legacyNames = {
+  IPv4: { command: "iptables-legacy", tables: "ip_tables_names" },
+  IPv6: { command: "ip6tables-legacy", tables: "ip6_tables_names" },
+} as const;
 
 export interface ForwardingOptions {
+  /** That of the socket, too. */
+  readonly family: IpFamily;
   readonly devicePrefix: string;
   readonly log: Logger;
 }
@@ -29,17 +35,17 @@ export function allowForwarding(socket: NftSocket, options: ForwardingOptions): 
 
 /** Removes the rules. */
 export function disallowForwarding(socket: NftSocket, options: ForwardingOptions): void {
-  const batch = new NftBatch();
+  const batch = new NftBatch(options.family);
   for (const chain of targetChains(socket.chains())) {
     for (const rule of socket.rules(iptablesTable, chain)) {
       if (rule.comment === comment(options)) batch.deleteRule(iptablesTable, chain, rule.handle);
     }
   }
   socket.commit(batch);
-  const legacy = legacyChain();
+  const legacy = legacyChain(options);
   if (legacy === undefined) return;
   for (const rule of legacyRules(options)) {
-    while (iptablesLegacy("-D", legacy, ...rule).exitCode === 0);
+    while (iptablesLegacy(options, "-D", legacy, ...rule).exitCode === 0);
   }
 }
 
@@ -47,7 +53,7 @@ function allowInTable(socket: NftSocket, options: ForwardingOptions): void {
   const [chain] = targetChains(socket.chains());
   if (chain === undefined || socket.rules(iptablesTable, chain).some((rule) => rule.comment === comment(options)))
     return;
-  const batch = new NftBatch();
+  const batch = new NftBatch(options.family);
   for (const key of ["iifname", "oifname"] as const) {
     const expressions = [
       nft.loadMeta(key, 8),
@@ -70,34 +76,34 @@ function targetChains(chains: readonly NftChain[]): string[] {
 const comment = (options: ForwardingOptions): string => `kubun ${options.devicePrefix}`;
 
 function allowInLegacy(options: ForwardingOptions): void {
-  if (!legacyFilterLoaded()) return;
-  const chain = legacyChain();
+  if (!legacyFilterLoaded(options)) return;
+  const chain = legacyChain(options);
   if (chain === undefined) {
     warn(options, "an iptables-legacy filter table that cannot be read without the iptables-legacy command");
     return;
   }
   // iptables shows the policy of a chain only in this text.
-  if (!iptablesLegacy("-S", "FORWARD").stdout.toString().includes("-P FORWARD DROP")) return;
+  if (!iptablesLegacy(options, "-S", "FORWARD").stdout.toString().includes("-P FORWARD DROP")) return;
   for (const rule of legacyRules(options)) {
-    if (iptablesLegacy("-C", chain, ...rule).exitCode === 0) continue;
-    const { exitCode, stderr } = iptablesLegacy("-I", chain, ...rule);
+    if (iptablesLegacy(options, "-C", chain, ...rule).exitCode === 0) continue;
+    const { exitCode, stderr } = iptablesLegacy(options, "-I", chain, ...rule);
     if (exitCode !== 0) warn(options, `iptables-legacy chain ${chain} (${stderr.toString().trim()})`);
   }
 }
 
 /** Lists the loaded tables. Reading this file does not load any. */
-function legacyFilterLoaded(): boolean {
+function legacyFilterLoaded({ family }: ForwardingOptions): boolean {
   try {
-    return readFileSync("/proc/thread-self/net/ip_tables_names", "utf8").split("\n").includes("filter");
+    return readFileSync(`/proc/thread-self/net/${legacyNames[family].tables}`, "utf8").split("\n").includes("filter");
   } catch {
     // No legacy tables in this kernel.
     return false;
   }
 }
 
-function legacyChain(): "DOCKER-USER" | "FORWARD" | undefined {
-  if (!legacyFilterLoaded() || Bun.which("iptables-legacy") === null) return undefined;
-  return iptablesLegacy("-S", "DOCKER-USER").exitCode === 0 ? "DOCKER-USER" : "FORWARD";
+function legacyChain(options: ForwardingOptions): "DOCKER-USER" | "FORWARD" | undefined {
+  if (!legacyFilterLoaded(options) || Bun.which(legacyNames[options.family].command) === null) return undefined;
+  return iptablesLegacy(options, "-S", "DOCKER-USER").exitCode === 0 ? "DOCKER-USER" : "FORWARD";
 }
 
 const legacyRules = (options: ForwardingOptions): string[][] =>
@@ -112,13 +118,13 @@ const legacyRules = (options: ForwardingOptions): string[][] =>
     "ACCEPT",
   ]);
 
-function iptablesLegacy(...args: readonly string[]) {
-  return Bun.spawnSync(["iptables-legacy", "-w", "5", ...args], { stdout: "pipe", stderr: "pipe" });
+function iptablesLegacy({ family }: ForwardingOptions, ...args: readonly string[]) {
+  return Bun.spawnSync([legacyNames[family].command, "-w", "5", ...args], { stdout: "pipe", stderr: "pipe" });
 }
 
 function warn(options: ForwardingOptions, what: string): void {
   options.log.warn(
-    `${what} drops forwarded packets: pods cannot reach each other or the outside until it accepts the devices ` +
+    `${what} drops forwarded packets of ${options.family}: pods cannot reach each other or the outside until it accepts the devices ` +
       `${options.devicePrefix}* in both directions`,
   );
 }

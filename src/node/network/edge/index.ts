@@ -1,2 +1,2 @@
 export { createPodNetwork } from "./network.ts";
-export type { NodePodNetwork, PeerNode, PodNetworkOptions } from "./network.ts";
+export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";

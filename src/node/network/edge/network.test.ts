@@ -103,8 +103,8 @@ describe.skipIf(!isRoot)("pod network", () => {
     expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
     expect(reach(a.namespace, a.ip, 80, a.namespace)).toBe(a.ip);
     expect(reach(a.namespace, "127.0.0.1", 80, a.namespace)).toBe("127.0.0.1");
-    expect(reach(a.namespace, network.gateway, 80, node)).toBe(a.ip);
-    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateway);
+    expect(reach(a.namespace, network.gateways[0]!, 80, node)).toBe(a.ip);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
   test("what others took down is found and comes back", async () => {
@@ -122,7 +122,7 @@ describe.skipIf(!isRoot)("pod network", () => {
     const table = [`kubun-pods-${device.name.slice(0, 8)}-a`, `kubun-pods-${device.name.slice(0, 8)}-b`];
     rules.commit(new NftBatch().deleteTable(table.find((name) => rules.table(name) !== undefined)!));
     expect(await network.check()).toEqual([]);
-    expect(reach(node, "127.0.0.1", 8080, a.namespace, 80)).toBe(network.gateway);
+    expect(reach(node, "127.0.0.1", 8080, a.namespace, 80)).toBe(network.gateways[0]!);
   });
 
   test("what leaves the cluster looks like the node; what stays inside does not", async () => {
@@ -136,10 +136,10 @@ describe.skipIf(!isRoot)("pod network", () => {
     route.addAddress({ interfaceIndex: loopback, address: "10.42.1.7/32" });
     network.setPeers([{ podCidr: "10.42.1.0/24", address: outsideAddress }]);
     expect(reach(a.namespace, "10.42.1.7", 80, machine)).toBe(a.ip);
-    expect(reach(node, "10.42.1.7", 80, machine)).toBe(network.gateway);
+    expect(reach(node, "10.42.1.7", 80, machine)).toBe(network.gateways[0]!);
     network.setPeers([]);
     using here = new RouteSocket();
-    expect(here.routes().some((each) => each.destination === "10.42.1.0/24")).toBe(false);
+    expect(here.routes("IPv4").some((each) => each.destination === "10.42.1.0/24")).toBe(false);
   });
 
   test("nodes behind a router: pods reach each other with their own addresses, strangers reach none", async () => {
@@ -166,10 +166,10 @@ describe.skipIf(!isRoot)("pod network", () => {
     network.setPeers([{ podCidr: "10.42.1.0/24", address: farAddress }]);
     expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
     expect(reach(b.namespace, a.ip, 80, a.namespace)).toBe(b.ip);
-    expect(reach(b.namespace, network.gateway, 80, node)).toBe(b.ip);
+    expect(reach(b.namespace, network.gateways[0]!, 80, node)).toBe(b.ip);
 
     // The node itself has another address than packets that it passes on for others.
-    expect(reach(node, b.ip, 80, b.namespace)).toBe(network.gateway);
+    expect(reach(node, b.ip, 80, b.namespace)).toBe(network.gateways[0]!);
     using rules = new NftSocket();
     const batch = new NftBatch().addTable("proxy");
     batch.addChain("proxy", "postrouting", { type: "nat", hook: "postrouting", priority: 100 });
@@ -212,7 +212,7 @@ describe.skipIf(!isRoot)("pod network", () => {
     // UDP: nothing needs to find its way back to show that something came in.
     using secret = node.udp("127.0.0.1", 7777);
     route.deleteAddress({ interfaceIndex: route.link("lo")?.index ?? 0, address: "127.0.0.1/8" });
-    route.setRoute({ destination: "127.0.0.1/32", gateway: network.gateway, interfaceIndex, onlink: true });
+    route.setRoute({ destination: "127.0.0.1/32", gateway: network.gateways[0]!, interfaceIndex, onlink: true });
     const knock = () => {
       honest.send("knock", { address: "127.0.0.1", port: 7777 });
       return codeOf(() => secret.receive({ timeoutMs: 20 }));
@@ -229,10 +229,10 @@ describe.skipIf(!isRoot)("pod network", () => {
     const client = await pod("client");
     const a = await pod("a", [tcp(8080, 80), tcp(9090, 81, nodeAddress)]);
     expect(reach(machine, nodeAddress, 80, a.namespace, 8080)).toBe(outsideAddress);
-    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateway);
+    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
     expect(reach(node, nodeAddress, 80, a.namespace, 8080)).toBe(nodeAddress);
     expect(reach(client.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(client.ip);
-    expect(reach(a.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(network.gateway);
+    expect(reach(a.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(network.gateways[0]!);
     expect(reach(machine, nodeAddress, 81, a.namespace, 9090)).toBe(outsideAddress);
     expect(codeOf(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
     await expect(pod("b", [tcp(1, 80)])).rejects.toThrow("host port 80/TCP is in use");
@@ -288,14 +288,14 @@ describe.skipIf(!isRoot)("pod network", () => {
     expect(device()?.index).toBe(index);
     route.deleteRoute({ destination: `${first.ips[0]}/32` });
     expect(await network.attach(request)).toEqual(first);
-    expect(reach(node, first.ips[0] ?? "", 80, made)).toBe(network.gateway);
+    expect(reach(node, first.ips[0] ?? "", 80, made)).toBe(network.gateways[0]!);
     await network.detach("a");
     await network.detach("a");
     await network.detach("never");
     // The namespace lives on without its wire; the same sandbox may come again.
     const again = await network.attach(request);
     expect(again.ips).not.toEqual(first.ips);
-    expect(reach(node, again.ips[0] ?? "", 80, made)).toBe(network.gateway);
+    expect(reach(node, again.ips[0] ?? "", 80, made)).toBe(network.gateways[0]!);
   });
 
   test("a failed attach leaves nothing behind", async () => {
@@ -327,8 +327,8 @@ describe.skipIf(!isRoot)("pod network", () => {
     writeFileSync(join(directory, "addresses", "10.42.0.4"), "");
     const again = newNetwork();
     await again.start();
-    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateway);
-    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateway);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
+    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
     expect(await again.attach({ sandboxId: "a", netnsPath: a.namespace.path, portMappings: [tcp(8080, 80)] })).toEqual({
       ips: [a.ip],
     });
@@ -337,7 +337,7 @@ describe.skipIf(!isRoot)("pod network", () => {
     expect(b.ip).toBe("10.42.0.3");
     await again.retain(new Set(["a"]));
     expect(readdirSync(join(directory, "addresses"))).toEqual([a.ip]);
-    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateway);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
   test("host ports are put back after somebody flushed the rules", async () => {
@@ -346,7 +346,7 @@ describe.skipIf(!isRoot)("pod network", () => {
     const b = await pod("b", [tcp(8080, 81)]);
     for (const table of tables.tables()) tables.commit(new NftBatch().deleteTable(table));
     await network.detach("b");
-    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateway);
+    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
     expect(codeOf(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
     expect(b.ip).not.toBe(a.ip);
   });
@@ -359,7 +359,7 @@ describe.skipIf(!isRoot)("pod network", () => {
     expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
     await other.destroy();
     expect(existsSync(otherDirectory)).toBe(false);
-    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateway);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
   test("destroy leaves nothing, even without start", async () => {
@@ -370,8 +370,8 @@ describe.skipIf(!isRoot)("pod network", () => {
     using route = new RouteSocket();
     using tables = new NftSocket();
     expect(route.links().map((each) => each.name)).toEqual(["lo"]);
-    expect(route.routes()).toEqual([]);
-    expect(route.addresses().map((each) => each.address)).toEqual(["127.0.0.1/8"]);
+    expect(route.routes("IPv4")).toEqual([]);
+    expect(route.addresses("IPv4").map((each) => each.address)).toEqual(["127.0.0.1/8"]);
     expect(tables.tables()).toEqual([]);
     expect(existsSync(directory)).toBe(false);
     expect(readSysctl("net/ipv4/ip_forward")).toBe("0");

@@ -1,34 +1,28 @@
 /** The pod network of one node: addresses, devices, routes and rules. Edge file. */
-import { ipv4CidrContains, formatIpv4Cidr, formatIpv4, ipv4Cidr } from "../../../lib/base/index.ts";
+import {
+  type Cancel,
+  cidrOf,
+  cidrsOf,
+  familyOf,
+  formatCidr,
+  hostCidr,
+  ipFamilies,
+  type World,
+} from "../../../lib/base/index.ts";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import {
-  isErrno,
-  NftBatch,
-  NftSocket,
-  readSysctl,
-  RouteSocket,
-  RTPROT_KUBUN,
-  writeSysctl,
-} from "../../../lib/netlink/index.ts";
-import { allowForwarding, disallowForwarding } from "./forwarding.ts";
-import { type OverlayOptions, setOverlay } from "./overlay.ts";
-import { AddressPool, gatewayOf, type Reservation } from "./pool.ts";
+import { isErrno, RouteSocket } from "../../../lib/netlink/index.ts";
 import { type Listener, parseListeners } from "../listeners.ts";
-import {
-  addHostPorts,
-  hostPortConflict,
-  isReserved,
-  isTaken,
-  type NetworkRules,
-  removeHostPorts,
-  tableBatch,
-} from "../rules.ts";
-import type { AttachRequest, PodNetwork } from "../types.ts";
+import { digestOf } from "../ranges.ts";
+import { hostPortConflict, isReserved, isTaken, type Reserved } from "../rules.ts";
+import type { AttachRequest, PeerNode, PodNetwork } from "../types.ts";
+import { FamilyNetwork } from "./family-network.ts";
+import { type OverlayOptions, setOverlay } from "./overlay.ts";
+import { AddressPool, type Reservation } from "./pool.ts";
 import { wirePod } from "./wiring.ts";
 
+/** With two IP families, each CIDR is a list with a comma: `10.42.0.0/24,fd00:42::/64`. */
 export interface PodNetworkOptions {
   readonly world: World;
   /** Holds address reservations. Its path also tells the devices of several agents on one host apart. */
@@ -45,15 +39,9 @@ export interface PodNetworkOptions {
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
 }
 
-/** Another node, and the address through which its pods are reached. See `setPeers`. */
-export interface PeerNode {
-  readonly podCidr: string;
-  readonly address: string;
-}
-
 export interface NodePodNetwork extends PodNetwork {
-  /** The node's address for its pods, e.g. `10.42.0.1`. It is on `lo` after `start`. */
-  readonly gateway: string;
+  /** The node's address for its pods in each IP family, e.g. `10.42.0.1`. They are on `lo` after `start`. */
+  readonly gateways: readonly string[];
   /**
    * Sets the routes to the pods of other nodes and removes all former ones: direct ones to nodes on the same segment,
    * through VXLAN to all others. Throws when some routes could not be set; all others are in force.
@@ -68,88 +56,75 @@ const loopbackDevice = "lo";
  * together after this time.
  */
 const reapDelayMs = 2000;
-const forwardingSysctl = "net/ipv4/ip_forward";
 
 export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
   return new RoutedPodNetwork(options);
 }
 
 class RoutedPodNetwork implements NodePodNetwork {
-  readonly gateway: string;
+  readonly gateways: readonly string[];
   readonly #options: PodNetworkOptions;
   readonly #pool: AddressPool;
-  /** Names of the nf_tables table. A replacement is created under the other name. */
-  readonly #tableNames: readonly [string, string];
-  #rules: NetworkRules;
-  readonly #gatewayNumber: number;
-  #sockets: Sockets | undefined;
+  readonly #families: readonly FamilyNetwork[];
+  readonly #devicePrefix: string;
+  readonly #reserved: Reserved | undefined;
+  #route: RouteSocket | undefined;
   readonly #reapGroup: number;
   #cancelReap: Cancel | undefined;
   #mtu = 0;
 
   constructor(options: PodNetworkOptions) {
-    const podCidr = ipv4Cidr(options.podCidr);
-    const clusterCidr = ipv4Cidr(options.clusterCidr);
-    if (podCidr.size < 8) throw new Error(`the pod CIDR ${options.podCidr} is too small: it needs a /29 or larger`);
-    if (!ipv4CidrContains(clusterCidr, podCidr.network) || clusterCidr.size < podCidr.size) {
-      throw new Error(`the pod CIDR ${options.podCidr} lies outside the cluster's ${options.clusterCidr}`);
-    }
-    const hash = createHash("sha256").update(resolve(options.directory)).digest();
+    const { world, directory } = options;
+    const hash = createHash("sha256").update(resolve(directory)).digest();
     const devicePrefix = `kub${hash.toString("hex").slice(0, 5)}`;
+    const reserved = options.reserved && { ...options.reserved, serviceCidrs: cidrsOf(options.reserved.serviceCidr) };
+    const podCidrs = cidrsOf(options.podCidr);
+    const clusterCidrs = cidrsOf(options.clusterCidr);
+    this.#families = podCidrs.map((podCidr) => {
+      const clusterCidr = clusterCidrs.find(({ family }) => family === podCidr.family) ?? clusterCidrs[0]!;
+      return new FamilyNetwork({ log: world.log, directory, devicePrefix, podCidr, clusterCidr, reserved });
+    });
+    this.gateways = this.#families.map(({ gateway }) => gateway);
     this.#options = options;
-    this.#gatewayNumber = gatewayOf(podCidr);
-    this.gateway = formatIpv4(this.#gatewayNumber);
-    this.#pool = new AddressPool(join(options.directory, "addresses"), podCidr);
+    this.#devicePrefix = devicePrefix;
+    this.#reserved = reserved;
+    this.#pool = new AddressPool(join(directory, "addresses"), podCidrs);
     // Link groups are shared by all programs of the host. A high random number avoids collisions.
     this.#reapGroup = (hash.readUInt32LE() & 0x3fffffff) + 0x40000000;
-    this.#tableNames = [`kubun-pods-${devicePrefix}-a`, `kubun-pods-${devicePrefix}-b`];
-    const { reserved } = options;
-    this.#rules = {
-      ...{ table: this.#tableNames[0], devicePrefix, podCidr, clusterCidr },
-      reserved: reserved && { ports: reserved.ports, serviceCidr: ipv4Cidr(reserved.serviceCidr) },
-    };
   }
 
   async start(): Promise<void> {
-    if (this.#sockets !== undefined) return;
-    let sockets: Sockets | undefined;
+    if (this.#route !== undefined) return;
     try {
-      sockets = openSockets();
-      this.#prepare(sockets);
+      this.#route = new RouteSocket();
+      this.#prepare(this.#route);
     } catch (error) {
-      if (sockets !== undefined) closeSockets(sockets);
+      this.#close();
       const reason = isErrno(error, "EPERM", "EACCES") ? "it needs root (CAP_NET_ADMIN)" : (error as Error).message;
       throw new Error(`cannot set up the pod network: ${reason}`, { cause: error });
     }
-    this.#sockets = sockets;
   }
 
   async attach(request: AttachRequest): Promise<{ readonly ips: readonly string[] }> {
-    const { route, nft } = this.#started();
+    const route = this.#started();
     const existing = this.#pool.get(request.sandboxId);
     if (existing === undefined) {
       this.#checkHostPorts(request.portMappings);
     }
     const reservation = this.#pool.reserve(request);
     try {
-      wirePod(route, request.netnsPath, {
-        device: this.#device(reservation),
-        address: reservation.address,
-        gateway: this.#gatewayNumber,
-        mtu: this.#mtu,
-      });
-      const batch = new NftBatch();
-      addHostPorts(batch, this.#rules, reservation);
-      nft.commit(batch);
+      const addresses = reservation.addresses.map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
+      wirePod(route, request.netnsPath, { device: this.#device(reservation), addresses, mtu: this.#mtu });
+      for (const family of this.#families) family.addHostPorts(reservation);
     } catch (error) {
       if (existing === undefined) this.#release(reservation);
       throw error;
     }
-    return { ips: [formatIpv4(reservation.address)] };
+    return { ips: reservation.addresses };
   }
 
   #checkHostPorts(wanted: AttachRequest["portMappings"]): void {
-    const { reserved } = this.#rules;
+    const reserved = this.#reserved;
     const conflict = hostPortConflict(wanted, this.#pool.list());
     if (conflict !== undefined) throw new Error(`host port ${conflict.hostPort}/${conflict.protocol} is in use`);
     for (const mapping of wanted) {
@@ -177,12 +152,11 @@ class RoutedPodNetwork implements NodePodNetwork {
   }
 
   async check(): Promise<readonly string[]> {
-    const { route, nft } = this.#started();
+    const route = this.#started();
     const reservations = [...this.#pool.list()];
-    if (nft.table(this.#rules.table) === undefined) {
-      this.#options.world.log.warn("the pod network's rules are gone; making them anew");
-      this.#replaceTable(nft, reservations);
-      allowForwarding(nft, this.#forwarding());
+    for (const family of this.#families.filter(({ hasRules }) => !hasRules)) {
+      this.#options.world.log.warn("the pod network's rules are gone; making them anew", { family: family.family });
+      family.setRules(reservations);
     }
     const present = new Set(route.links().map(({ name }) => name));
     return reservations
@@ -191,98 +165,72 @@ class RoutedPodNetwork implements NodePodNetwork {
   }
 
   setPeers(peers: readonly PeerNode[]): void {
-    const sockets = this.#started();
-    const { route } = sockets;
-    const wanted = new Map(peers.map((peer) => [formatIpv4Cidr(ipv4Cidr(peer.podCidr)), peer.address]));
+    const route = this.#started();
+    const wanted = new Map(peers.map((peer) => [formatCidr(cidrOf(peer.podCidr)), peer]));
     const problems: unknown[] = [];
     const remote: PeerNode[] = [];
-    for (const [destination, gateway] of wanted) {
+    for (const [destination, peer] of wanted) {
+      // Other nodes know this node by this address. Packets that it only passes on have another one.
+      const preferredSource = this.#gatewayFor(destination);
+      if (preferredSource === undefined) continue;
       try {
-        // Other nodes know this node by this address. Packets that it only passes on have another one.
-        if (route.gatewayTo(gateway) === undefined) {
-          route.setRoute({ destination, gateway, preferredSource: this.gateway });
-        } else remote.push({ podCidr: destination, address: gateway });
+        if (familyOf(peer.address) === familyOf(destination) && route.gatewayTo(peer.address) === undefined) {
+          route.setRoute({ destination, gateway: peer.address, preferredSource });
+        } else remote.push({ ...peer, podCidr: destination });
       } catch (error) {
         // An unreachable node must not prevent the routes to the others.
         problems.push(error);
       }
     }
     try {
-      setOverlay(sockets, this.#overlay(), remote);
+      setOverlay(route, this.#overlay(), remote);
     } catch (error) {
       problems.push(error);
     }
-    for (const { destination } of peerRoutes(route, this.#rules)) {
-      if (!wanted.has(destination)) route.deleteRoute({ destination });
-    }
+    for (const family of this.#families) family.deletePeerRoutes(route, new Set(wanted.keys()));
     if (problems.length > 0)
       throw new AggregateError(problems, `${problems.length} routes to other nodes cannot be set`);
   }
 
   async destroy(): Promise<void> {
-    const sockets = this.#sockets ?? openSockets();
-    const { route, nft } = sockets;
+    const route = (this.#route ??= new RouteSocket());
     try {
       this.#discard(route, () => true);
       this.#cancelReap?.();
       this.#cancelReap = undefined;
       route.deleteLinkGroup(this.#reapGroup);
-      for (const { destination } of peerRoutes(route, this.#rules)) route.deleteRoute({ destination });
-      setOverlay(sockets, this.#overlay(), []);
-      const batch = new NftBatch();
-      for (const table of this.#tables(nft)) batch.deleteTable(table);
-      nft.commit(batch);
-      disallowForwarding(nft, this.#forwarding());
-      const loopback = route.link(loopbackDevice);
-      if (loopback !== undefined) {
-        route.deleteAddress({ interfaceIndex: loopback.index, address: `${this.gateway}/32` });
-      }
-      this.#restoreForwarding();
+      setOverlay(route, this.#overlay(), []);
+      for (const family of this.#families) family.destroy(route, route.link(loopbackDevice)?.index);
       this.#pool.load();
       this.#pool.clear();
       rmSync(this.#options.directory, { recursive: true, force: true });
     } finally {
-      this.#sockets = undefined;
-      closeSockets(sockets);
+      this.#close();
     }
   }
 
-  #prepare({ route, nft }: Sockets): void {
+  #close(): void {
+    for (const family of this.#families) family.close();
+    this.#route?.[Symbol.dispose]();
+    this.#route = undefined;
+  }
+
+  #prepare(route: RouteSocket): void {
     this.#pool.load();
     this.#mtu = this.#options.mtu ?? uplinkMtu(route);
     const loopback = route.link(loopbackDevice);
     if (loopback === undefined) throw new Error("this network namespace has no lo");
     if (!loopback.up) route.setUp(loopback.index);
-    this.#enableForwarding();
-    route.addAddress({ interfaceIndex: loopback.index, address: `${this.gateway}/32` });
-    this.#replaceTable(nft, this.#pool.list());
-    allowForwarding(nft, this.#forwarding());
+    for (const family of this.#families) family.start(route, loopback.index, this.#pool.list());
     const inUse = new Set([...this.#pool.list()].map((reservation) => this.#device(reservation)));
     inUse.add(this.#overlay().name);
     this.#discard(route, (device) => !inUse.has(device));
   }
 
-  /** Creates the new table before the old one is deleted: a packet that is on its way must always find one of them. */
-  #replaceTable(nft: NftSocket, reservations: Iterable<Reservation>): void {
-    const old = this.#tables(nft);
-    const [, ...surplus] = old;
-    const batch = new NftBatch();
-    for (const table of surplus) batch.deleteTable(table);
-    nft.commit(batch);
-    const [first, second] = this.#tableNames;
-    this.#rules = { ...this.#rules, table: old[0] === first ? second : first };
-    nft.commit(tableBatch(this.#rules, reservations));
-    if (old[0] !== undefined) nft.commit(new NftBatch().deleteTable(old[0]));
-  }
-
-  #tables(nft: NftSocket): string[] {
-    return this.#tableNames.filter((table) => nft.table(table) !== undefined);
-  }
-
   /** Link group of devices that wait for their deletion. */
   #discard(route: RouteSocket, select: (device: string) => boolean): void {
     for (const { name, index } of route.links()) {
-      if (name.startsWith(this.#rules.devicePrefix) && select(name)) this.#discardLink(route, index);
+      if (name.startsWith(this.#devicePrefix) && select(name)) this.#discardLink(route, index);
     }
   }
 
@@ -297,7 +245,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     this.#cancelReap ??= this.#options.world.clock.after(reapDelayMs, () => {
       this.#cancelReap = undefined;
       try {
-        this.#sockets?.route.deleteLinkGroup(this.#reapGroup);
+        this.#route?.deleteLinkGroup(this.#reapGroup);
       } catch (error) {
         this.#options.world.log.warn("could not delete network devices of gone pods", { error });
       }
@@ -305,62 +253,32 @@ class RoutedPodNetwork implements NodePodNetwork {
   }
 
   #release(reservation: Reservation): void {
-    const { route, nft } = this.#started();
-    route.deleteRoute({ destination: `${formatIpv4(reservation.address)}/32` });
+    const route = this.#started();
+    for (const address of reservation.addresses) route.deleteRoute({ destination: hostCidr(address) });
     const link = route.link(this.#device(reservation));
     if (link !== undefined) this.#discardLink(route, link.index);
-    const batch = new NftBatch();
-    removeHostPorts(batch, this.#rules, reservation);
-    try {
-      nft.commit(batch);
-    } catch (error) {
-      // `attach` failed before it set the rules, or another program has flushed them.
-      if (!isErrno(error, "ENOENT")) throw error;
-      this.#replaceTable(
-        nft,
-        [...this.#pool.list()].filter((each) => each !== reservation),
-      );
-    }
+    for (const family of this.#families) family.removeHostPorts(reservation, this.#pool.list());
     this.#pool.release(reservation);
   }
 
-  /** Records on disk that forwarding was off, so that `destroy` can restore the setting. */
-  #enableForwarding(): void {
-    if (readSysctl(forwardingSysctl) === "1") return;
-    mkdirSync(this.#options.directory, { recursive: true, mode: 0o700 });
-    writeFileSync(this.#forwardingMark(), "0\n");
-    writeSysctl(forwardingSysctl, "1");
-  }
-
-  #restoreForwarding(): void {
-    try {
-      readFileSync(this.#forwardingMark());
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-      throw error;
-    }
-    writeSysctl(forwardingSysctl, "0");
-  }
-
-  #forwardingMark(): string {
-    return join(this.#options.directory, "ip_forward.before");
-  }
-
-  #forwarding() {
-    return { devicePrefix: this.#rules.devicePrefix, log: this.#options.world.log };
+  /** The gateway in the family of an address or range. Undefined if the node lacks that family. */
+  #gatewayFor(address: string): string | undefined {
+    return this.gateways.find((gateway) => familyOf(gateway) === familyOf(address));
   }
 
   #overlay(): OverlayOptions {
-    return { name: `${this.#rules.devicePrefix}-vxlan`, podCidr: this.#options.podCidr, mtu: this.#mtu };
+    return { name: `${this.#devicePrefix}-vxlan`, podCidrs: cidrsOf(this.#options.podCidr), mtu: this.#mtu };
   }
 
-  #device(reservation: Reservation): string {
-    return `${this.#rules.devicePrefix}${(reservation.address & 0x0fffffff).toString(16)}`;
+  /** A name has room for seven more digits. */
+  #device({ addresses }: Reservation): string {
+    const digest = Buffer.from(digestOf(addresses[0]!)).readUInt32BE();
+    return `${this.#devicePrefix}${(digest & 0x0fffffff).toString(16)}`;
   }
 
-  #started(): Sockets {
-    if (this.#sockets === undefined) throw new Error("the pod network is not started");
-    return this.#sockets;
+  #started(): RouteSocket {
+    if (this.#route === undefined) throw new Error("the pod network is not started");
+    return this.#route;
   }
 }
 
@@ -374,29 +292,10 @@ function listenersOf(protocol: "TCP" | "UDP"): readonly Listener[] {
   });
 }
 
-interface Sockets {
-  readonly route: RouteSocket;
-  readonly nft: NftSocket;
-}
-
-function openSockets(): Sockets {
-  return { route: new RouteSocket(), nft: new NftSocket() };
-}
-
-function closeSockets(sockets: Sockets): void {
-  sockets.route[Symbol.dispose]();
-  sockets.nft[Symbol.dispose]();
-}
-
-/** kubun's routes to pods of other nodes: inside the cluster's CIDR, through a gateway. */
-function peerRoutes(route: RouteSocket, rules: NetworkRules) {
-  return route.routes().filter((each) => {
-    if (each.protocol !== RTPROT_KUBUN || each.gateway === undefined) return false;
-    return ipv4CidrContains(rules.clusterCidr, ipv4Cidr(each.destination).network);
-  });
-}
-
 function uplinkMtu(route: RouteSocket): number {
-  const uplink = route.routes().find((each) => each.destination === "0.0.0.0/0");
-  return route.links().find((link) => link.index === uplink?.interfaceIndex)?.mtu ?? 1500;
+  const routes = ipFamilies.flatMap((family) => route.routes(family));
+  const uplink = routes.find(({ destination }) => destination.endsWith("/0"));
+  return (
+    route.links().find((link) => link.index === uplink?.interfaceIndex && link.name !== loopbackDevice)?.mtu ?? 1500
+  );
 }

@@ -4,87 +4,110 @@
  *
  *     10.42.1.0/24 encap ip id 1 dst <node> via 10.42.1.0 dev <device> onlink
  *
- * The MAC address of a node follows from the range of its pods, so nodes need not ask for it. Edge file.
+ * The MAC address of a node follows from the first range of its pods, so nodes need not ask for it. Packets of either IP
+ * family can travel in packets of either family. Edge file.
  */
-import { formatIpv4, ipv4Bytes, ipv4Cidr } from "../../../lib/base/index.ts";
-import { gatewayOf } from "./pool.ts";
-import { nft, NftBatch, type NftSocket, type RouteSocket } from "../../../lib/netlink/index.ts";
+import {
+  type Cidr,
+  cidrOf,
+  familyOf,
+  formatIp,
+  hostCidr,
+  ipBytes,
+  ipFamilies,
+  type IpFamily,
+} from "../../../lib/base/index.ts";
+import { type Expression, kernelHas, nft, NftBatch, NftSocket, type RouteSocket } from "../../../lib/netlink/index.ts";
+import { digestOf, gatewayOf } from "../ranges.ts";
+import type { PeerNode } from "../types.ts";
 
 export interface OverlayOptions {
-  /** The name of the device, and of the nf_tables table. */
+  /** The name of the device, and of the nf_tables tables. */
   readonly name: string;
   /** Of this node. */
-  readonly podCidr: string;
+  readonly podCidrs: readonly Cidr[];
   /** Of the device with the default route. */
   readonly mtu: number;
 }
 
 /** UDP. That of flannel and Cilium; many firewalls of clusters allow it already. */
 export const overlayPort = 8_472;
-/** Outer IPv4 (20), UDP (8), VXLAN (8) and inner Ethernet (14). */
-const overheadBytes = 50;
+/** Outer IP header (20 or 40), UDP (8), VXLAN (8) and inner Ethernet (14). */
+const overheadBytes = { IPv4: 50, IPv6: 70 } as const;
 const networkId = 1;
 const udp = 17;
 
-export interface OverlayPeer {
-  readonly podCidr: string;
-  readonly address: string;
-}
-
 /** Only `peers` can send packets into the network. Without peers, device and rules are removed. */
-export function setOverlay(
-  { route, nft: rules }: { readonly route: RouteSocket; readonly nft: NftSocket },
-  { name, podCidr: own, mtu }: OverlayOptions,
-  peers: readonly OverlayPeer[],
-): void {
-  if (peers.length === 0) {
-    const device = route.link(name);
-    if (device !== undefined) route.deleteLink(device.index);
-    if (rules.table(name) !== undefined) rules.commit(new NftBatch().deleteTable(name));
-    return;
-  }
-  // The rules come first: a packet of a stranger must never find the device alone.
-  rules.commit(onlyFrom(name, peers));
-  if (route.link(name) === undefined) {
-    route.addVxlan({ name, port: overlayPort, mtu: mtu - overheadBytes, mac: macOf(own) });
-  }
-  const { index: interfaceIndex, up } = route.link(name)!;
-  // Masqueraded packets take the address of the device. Without one, they would look like packets of the node itself.
-  const range = ipv4Cidr(own);
-  route.addAddress({ interfaceIndex, address: `${formatIpv4(range.network)}/32` });
-  if (!up) {
-    route.disableIpv6Autoconfiguration(interfaceIndex);
-    route.setUp(interfaceIndex);
-  }
-  const preferredSource = formatIpv4(gatewayOf(range));
-  for (const { podCidr: destination, address } of peers) {
-    const gateway = formatIpv4(ipv4Cidr(destination).network);
-    const tunnel = { id: networkId, destination: address };
-    route.setNeighbour({ interfaceIndex, address: gateway, mac: macOf(destination) });
+export function setOverlay(route: RouteSocket, options: OverlayOptions, peers: readonly PeerNode[]): void {
+  const { name, podCidrs } = options;
+  const device = route.link(name);
+  if (peers.length === 0 && device !== undefined) route.deleteLink(device.index);
+  // The rules come before the device, which a packet of a stranger must never find alone. It listens on both families,
+  // whichever the cluster has.
+  for (const family of ipFamilies.filter(kernelHas)) setRules(family, name, peers);
+  if (peers.length === 0) return;
+  const interfaceIndex = prepareDevice(route, options, peers);
+  for (const { podCidr: destination, firstPodCidr = destination, address, source } of peers) {
+    const range = cidrOf(destination);
+    const gateway = formatIp(range);
+    const preferredSource = gatewayOf(podCidrs.find(({ family }) => family === range.family)!);
+    const tunnel = { id: networkId, destination: address, source };
+    route.setNeighbour({ interfaceIndex, address: gateway, mac: macOf(cidrOf(firstPodCidr)) });
     route.setRoute({ destination, interfaceIndex, gateway, onlink: true, tunnel, preferredSource });
   }
 }
 
-const macOf = (podCidr: string): Uint8Array =>
-  Uint8Array.of(0x0a, 0x6b, ...ipv4Bytes(formatIpv4(ipv4Cidr(podCidr).network)));
+/** Returns the index of the device. */
+function prepareDevice(route: RouteSocket, options: OverlayOptions, peers: readonly PeerNode[]): number {
+  const { name, podCidrs } = options;
+  const mtu = options.mtu - overheadBytes[peers.some(({ address }) => familyOf(address) === "IPv6") ? "IPv6" : "IPv4"];
+  if (route.link(name) === undefined) route.addVxlan({ name, port: overlayPort, mtu, mac: macOf(podCidrs[0]!) });
+  const { index, up, mtu: presentMtu } = route.link(name)!;
+  if (presentMtu !== mtu) route.setLink(index, { mtu });
+  if (!up) {
+    route.disableIpv6Autoconfiguration(index);
+    route.setUp(index);
+  }
+  // Masqueraded packets take the address of the device. Without one, they would look like packets of the node itself.
+  for (const range of podCidrs) route.addAddress({ interfaceIndex: index, address: hostCidr(formatIp(range)) });
+  return index;
+}
 
-/** Replaces the table. */
-function onlyFrom(table: string, peers: readonly OverlayPeer[]): NftBatch {
-  const batch = new NftBatch().addTable(table).deleteTable(table).addTable(table);
+const macOf = (podCidr: Cidr): Uint8Array => Uint8Array.of(0x0a, 0x6b, ...digestOf(formatIp(podCidr)));
+
+/** Replaces the table of one family, or removes it. */
+function setRules(family: IpFamily, table: string, peers: readonly PeerNode[]): void {
+  using socket = new NftSocket(family);
+  if (peers.length === 0) {
+    if (socket.table(table) !== undefined) socket.commit(new NftBatch(family).deleteTable(table));
+    return;
+  }
+  const addresses = new Set(peers.map(({ address }) => address).filter((address) => familyOf(address) === family));
+  const batch = new NftBatch(family).addTable(table).deleteTable(table).addTable(table);
   batch.addSet(table, "nodes", { key: ["address"] });
   batch.addElements(
     table,
     "nodes",
-    [...new Set(peers.map(({ address }) => address))].map((address) => ({ key: ipv4Bytes(address) })),
+    Array.from(addresses, (address) => ({ key: ipBytes(address) })),
   );
-  batch.addChain(table, "input", { type: "filter", hook: "input", priority: -300 });
-  const toOverlay = [
-    nft.loadMeta("l4proto", 8),
-    nft.compare(8, "==", Uint8Array.of(udp)),
-    nft.loadDestinationPort(8),
-    nft.compare(8, "==", Uint8Array.of(overlayPort >> 8, overlayPort & 255)),
-  ];
-  const fromNode = [nft.loadSourceAddress(8), nft.lookup({ set: "nodes", key: 8 })];
-  batch.addRule(table, "input", [...toOverlay, ...fromNode, nft.verdict({ type: "accept" })]);
-  return batch.addRule(table, "input", [...toOverlay, nft.verdict({ type: "drop" })]);
+  const drop = (hook: "input" | "forward", side: "source" | "destination", inverted: boolean) =>
+    batch
+      .addChain(table, hook, { type: "filter", hook, priority: -300 })
+      .addRule(table, hook, [
+        ...toOverlay,
+        nft.loadAddress(family, side, 8),
+        nft.lookup({ set: "nodes", key: 8, inverted }),
+        nft.verdict({ type: "drop" }),
+      ]);
+  drop("input", "source", true);
+  // A packet of a pod to another node is masqueraded, and would pass there as a packet of this node.
+  drop("forward", "destination", false);
+  socket.commit(batch);
 }
+
+const toOverlay: readonly Expression[] = [
+  nft.loadMeta("l4proto", 8),
+  nft.compare(8, "==", Uint8Array.of(udp)),
+  nft.loadDestinationPort(8),
+  nft.compare(8, "==", Uint8Array.of(overlayPort >> 8, overlayPort & 255)),
+];

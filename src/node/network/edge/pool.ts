@@ -5,32 +5,43 @@
  * A crash between creation and writing leaves an empty file. It blocks its address until `retain` removes it. Addresses
  * are assigned in turn, so that a released one stays unused as long as possible: rules and connections to it may still
  * exist.
+ *
+ * With two IP families, a pod has the same place in both ranges, and its file is named after its first address.
  */
-import { formatIpv4, parseIpv4, type Ipv4Cidr } from "../../../lib/base/index.ts";
+import { addressAt, type Cidr, cidrSize, formatCidr, parseIp } from "../../../lib/base/index.ts";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AttachRequest } from "../types.ts";
 
 export interface Reservation {
   readonly sandboxId: string;
-  readonly address: number;
+  /** One for each range of the node. */
+  readonly addresses: readonly string[];
   readonly portMappings: AttachRequest["portMappings"];
 }
 
-/** The pods' gateway: the first address after the network's own. Never assigned to a pod. */
-export const gatewayOf = (cidr: Ipv4Cidr): number => cidr.network + 1;
+/** The network's own address and the gateway come before this one. */
+const firstOffset = 2;
+/** Of a larger range, only so many addresses are used. */
+const sizeMax = 65_536n;
 
 export class AddressPool {
   readonly #directory: string;
-  readonly #cidr: Ipv4Cidr;
-  readonly #byAddress = new Map<number, Reservation>();
+  readonly #ranges: readonly Cidr[];
+  /** The number of addresses that pods can have. */
+  readonly #count: number;
+  /** By the first address. */
+  readonly #byAddress = new Map<string, Reservation>();
   readonly #bySandbox = new Map<string, Reservation>();
-  #last: number;
+  /** Where the search for a free address begins: the number of pods' addresses before it. */
+  #next = 0;
 
-  constructor(directory: string, cidr: Ipv4Cidr) {
+  constructor(directory: string, ranges: readonly Cidr[]) {
     this.#directory = directory;
-    this.#cidr = cidr;
-    this.#last = gatewayOf(cidr);
+    this.#ranges = ranges;
+    const size = ranges.map(cidrSize).reduce((least, each) => (each < least ? each : least), sizeMax);
+    // The last address of an IPv4 network is for broadcasts.
+    this.#count = Number(size) - firstOffset - 1;
   }
 
   /**
@@ -43,14 +54,15 @@ export class AddressPool {
     this.#bySandbox.clear();
     let newestMs = -1;
     for (const name of readdirSync(this.#directory)) {
-      const address = parseIpv4(name);
+      const address = parseIp(name);
       if (address === undefined) continue;
       const path = join(this.#directory, name);
-      this.#remember(parseReservation(readFileSync(path, "utf8"), address));
+      this.#remember(parseReservation(readFileSync(path, "utf8"), name));
       const { mtimeMs } = statSync(path);
-      if (mtimeMs <= newestMs || !this.#isUsable(address)) continue;
+      const index = Number(address.value - this.#ranges[0]!.value) - firstOffset;
+      if (mtimeMs <= newestMs || index < 0 || index >= this.#count) continue;
       newestMs = mtimeMs;
-      this.#last = address;
+      this.#next = index + 1;
     }
   }
 
@@ -66,62 +78,56 @@ export class AddressPool {
   reserve(request: Pick<AttachRequest, "sandboxId" | "portMappings">): Reservation {
     const existing = this.#bySandbox.get(request.sandboxId);
     if (existing !== undefined) return existing;
-    const address = this.#nextFree();
-    const reservation = { sandboxId: request.sandboxId, address, portMappings: request.portMappings };
-    const { sandboxId, portMappings } = reservation;
-    writeFileSync(this.#path(address), JSON.stringify({ version: 1, sandboxId, portMappings }), { flag: "wx" });
-    this.#last = address;
+    const index = this.#nextFree();
+    const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
+    const reservation = { sandboxId: request.sandboxId, addresses, portMappings: request.portMappings };
+    writeFileSync(this.#path(reservation), JSON.stringify({ version: 1, ...reservation }), { flag: "wx" });
+    this.#next = index + 1;
     this.#remember(reservation);
     return reservation;
   }
 
   release(reservation: Reservation): void {
-    rmSync(this.#path(reservation.address), { force: true });
-    this.#byAddress.delete(reservation.address);
+    rmSync(this.#path(reservation), { force: true });
+    this.#byAddress.delete(reservation.addresses[0]!);
     if (this.#bySandbox.get(reservation.sandboxId) === reservation) this.#bySandbox.delete(reservation.sandboxId);
   }
 
   /** Removes all reservations, also from disk. */
   clear(): void {
-    for (const { address } of this.#byAddress.values()) unlinkSync(this.#path(address));
+    for (const reservation of this.#byAddress.values()) unlinkSync(this.#path(reservation));
     this.#byAddress.clear();
     this.#bySandbox.clear();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #remember(reservation: Reservation): void {
-    this.#byAddress.set(reservation.address, reservation);
+    this.#byAddress.set(reservation.addresses[0]!, reservation);
     if (reservation.sandboxId !== "") this.#bySandbox.set(reservation.sandboxId, reservation);
   }
 
   #nextFree(): number {
-    const { network, size } = this.#cidr;
-    for (let step = 1; step <= size; step++) {
-      const address = network + ((this.#last - network + step) % size);
-      if (this.#isUsable(address) && !this.#byAddress.has(address)) return address;
+    for (let step = 0; step < this.#count; step++) {
+      const index = (this.#next + step) % this.#count;
+      if (!this.#byAddress.has(addressAt(this.#ranges[0]!, firstOffset + index))) return index;
     }
     throw new Error(
-      `no free pod address in ${formatIpv4(network)}/${this.#cidr.prefixLength}: all ${this.#byAddress.size} are in use; ` +
+      `no free pod address in ${this.#ranges.map(formatCidr).join()}: all ${this.#byAddress.size} are in use; ` +
         "delete pods or give the node a larger pod CIDR",
     );
   }
 
-  #isUsable(address: number): boolean {
-    const { network, size } = this.#cidr;
-    return address > gatewayOf(this.#cidr) && address < network + size - 1;
-  }
-
-  #path(address: number): string {
-    return join(this.#directory, formatIpv4(address));
+  #path({ addresses }: Reservation): string {
+    return join(this.#directory, addresses[0]!);
   }
 }
 
-function parseReservation(text: string, address: number): Reservation {
+function parseReservation(text: string, address: string): Reservation {
   try {
-    const { sandboxId, portMappings } = JSON.parse(text) as Partial<Reservation>;
-    if (typeof sandboxId === "string" && Array.isArray(portMappings)) return { sandboxId, address, portMappings };
+    const { sandboxId, portMappings, addresses = [address] } = JSON.parse(text) as Partial<Reservation>;
+    if (typeof sandboxId === "string" && Array.isArray(portMappings)) return { sandboxId, addresses, portMappings };
   } catch {
     // An empty file of a crash; see the header.
   }
-  return { sandboxId: "", address, portMappings: [] };
+  return { sandboxId: "", addresses: [address], portMappings: [] };
 }

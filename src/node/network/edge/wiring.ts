@@ -1,19 +1,20 @@
 /**
- * The devices of one pod: a veth pair. The pod's end is `eth0` with a /32 address and a default route to the gateway; a
- * /32 route to the pod leads to the host's end. There is no bridge. Every packet is routed, so the same rules apply to
- * traffic to pods on this node, on other nodes, and back to the sender. Static neighbour entries make ARP unnecessary.
- * Edge file.
+ * The devices of one pod: a veth pair. For each IP family, the pod's end `eth0` has a single address (/32, /128) and a
+ * default route to the gateway, and a route to that address leads to the host's end. There is no bridge. Every packet is
+ * routed, so the same rules apply to traffic to pods on this node, on other nodes, and back to the sender. Static
+ * neighbour entries make ARP and neighbour discovery unnecessary. Edge file.
  */
-import { formatIpv4 } from "../../../lib/base/index.ts";
+import { anyAddress, familyOf, hostCidr } from "../../../lib/base/index.ts";
 import { closeSync, openSync } from "node:fs";
-import { isErrno, type Link, readSysctl, RouteSocket, writeSysctl } from "../../../lib/netlink/index.ts";
+import { isErrno, kernelHas, type Link, RouteSocket, writeSysctl } from "../../../lib/netlink/index.ts";
 import { inNetworkNamespace } from "../../../lib/linux/edge/index.ts";
+import { digestOf } from "../ranges.ts";
 
 export interface Wiring {
   /** Name of the host end, at most 15 bytes. */
   readonly device: string;
-  readonly address: number;
-  readonly gateway: number;
+  /** One for each IP family. */
+  readonly addresses: readonly { readonly address: string; readonly gateway: string }[];
   readonly mtu: number;
 }
 
@@ -33,7 +34,7 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
     // A device of an earlier attachment with another address, which has not been deleted yet.
     const stale = pod.link(podDevice);
     if (stale !== undefined) pod.deleteLink(stale.index);
-    const mac = { host: macAddress(0x0a, wiring.address), pod: macAddress(0x0e, wiring.address) };
+    const mac = { host: macAddress(0x0a, wiring), pod: macAddress(0x0e, wiring) };
     const { device: name, mtu } = wiring;
     host.addVeth({ name, mac: mac.host, mtu, peer: { name: podDevice, mac: mac.pod, netnsFd } });
     try {
@@ -51,34 +52,41 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
 }
 
 function wireInside(pod: RouteSocket, wiring: Wiring, gatewayMac: Uint8Array): void {
-  const address = formatIpv4(wiring.address);
-  const gateway = formatIpv4(wiring.gateway);
   const loopback = linkIndex(pod, "lo");
   const interfaceIndex = linkIndex(pod, podDevice);
   pod.setUp(loopback);
   withoutIpv6Autoconfiguration(pod, interfaceIndex);
   pod.setUp(interfaceIndex);
-  pod.addAddress({ interfaceIndex, address: `${address}/32` });
-  pod.setNeighbour({ interfaceIndex, address: gateway, mac: gatewayMac });
-  pod.setRoute({ destination: `${gateway}/32`, interfaceIndex });
-  pod.setRoute({ destination: "0.0.0.0/0", interfaceIndex, gateway });
+  for (const { address, gateway } of wiring.addresses) {
+    pod.addAddress({ interfaceIndex, address: hostCidr(address) });
+    pod.setNeighbour({ interfaceIndex, address: gateway, mac: gatewayMac });
+    pod.setRoute({ destination: hostCidr(gateway), interfaceIndex });
+    pod.setRoute({ destination: defaultRoute(address), interfaceIndex, gateway });
+  }
 }
+
+const defaultRoute = (address: string): string => `${anyAddress[familyOf(address)]}/0`;
 
 function wireOutside(host: RouteSocket, wiring: Wiring, podMac: Uint8Array): void {
   const { device } = wiring;
-  const address = formatIpv4(wiring.address);
   const interfaceIndex = linkIndex(host, device);
-  // A pod may only send from its own address.
+  // A pod may only send from its own address. For IPv6, the guard rule sees to that.
   writeSysctl(`net/ipv4/conf/${device}/rp_filter`, "1");
   // Host ports on 127.0.0.1 reach the pod; the guard rule keeps the pod from reaching 127.0.0.1.
   writeSysctl(`net/ipv4/conf/${device}/route_localnet`, "1");
-  // The node would follow router advertisements of the pod, and send it all IPv6 traffic.
-  const ipv6 = `net/ipv6/conf/${device}/disable_ipv6`;
-  if (readSysctl(ipv6) !== undefined) writeSysctl(ipv6, "1");
+  if (kernelHas("IPv6")) {
+    const hasIpv6 = wiring.addresses.some(({ address }) => familyOf(address) === "IPv6");
+    // The node would follow router advertisements of the pod, and send it all IPv6 traffic.
+    writeSysctl(`net/ipv6/conf/${device}/accept_ra`, "0");
+    writeSysctl(`net/ipv6/conf/${device}/disable_ipv6`, hasIpv6 ? "0" : "1");
+    if (hasIpv6) host.disableIpv6Autoconfiguration(interfaceIndex);
+  }
   host.setUp(interfaceIndex);
-  host.setNeighbour({ interfaceIndex, address, mac: podMac });
-  // The route comes last: its presence shows that all other steps are complete.
-  host.setRoute({ destination: `${address}/32`, interfaceIndex, preferredSource: formatIpv4(wiring.gateway) });
+  for (const { address, gateway } of wiring.addresses) {
+    host.setNeighbour({ interfaceIndex, address, mac: podMac });
+    // The routes come last: their presence shows that all other steps are complete.
+    host.setRoute({ destination: hostCidr(address), interfaceIndex, preferredSource: gateway });
+  }
 }
 
 /**
@@ -95,10 +103,12 @@ function awaitRunning(pod: RouteSocket): void {
 function isWired(host: RouteSocket, pod: RouteSocket, hostEnd: Link, wiring: Wiring): boolean {
   const podEnd = pod.link(podDevice);
   if (podEnd === undefined || podEnd.peerIndex !== hostEnd.index || !podEnd.up || !hostEnd.up) return false;
-  const destination = `${formatIpv4(wiring.address)}/32`;
-  return (
-    host.routes().some((route) => route.destination === destination && route.interfaceIndex === hostEnd.index) &&
-    pod.routes().some((route) => route.destination === "0.0.0.0/0" && route.interfaceIndex === podEnd.index)
+  const leads = (socket: RouteSocket, destination: string, { index }: Link): boolean =>
+    socket
+      .routes(familyOf(destination))
+      .some((route) => route.destination === destination && route.interfaceIndex === index);
+  return wiring.addresses.every(
+    ({ address }) => leads(host, hostCidr(address), hostEnd) && leads(pod, defaultRoute(address), podEnd),
   );
 }
 
@@ -118,6 +128,6 @@ function linkIndex(socket: RouteSocket, name: string): number {
 }
 
 /** A locally administered MAC address made of the pod's IP, so that both ends are known before the pair exists. */
-function macAddress(first: number, address: number): Uint8Array {
-  return Uint8Array.of(first, 0x58, address >>> 24, (address >>> 16) & 255, (address >>> 8) & 255, address & 255);
+function macAddress(first: number, { addresses }: Wiring): Uint8Array {
+  return Uint8Array.of(first, 0x58, ...digestOf(addresses[0]!.address));
 }

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, openSync } from "node:fs";
 import type { NetworkPolicy, NetworkPolicySpec } from "../../../api/types/networking.v1.ts";
 import { createSystemWorld } from "../../../lib/base/edge.ts";
-import { ipv4Bytes } from "../../../lib/base/index.ts";
+import { ipBytes } from "../../../lib/base/index.ts";
 import { setNetworkNamespace } from "../../../lib/linux/edge/index.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "../../../lib/netlink/index.ts";
 import { codeOf, connectMachines, isRoot, type Listener, TestNamespace } from "../../../../test/netns/netns.ts";
@@ -191,8 +191,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
     const client = await pod("client");
     allow("deny", { podSelector: {}, policyTypes: ["Ingress", "Egress"] });
     serve(namespace, 8080);
-    expect(reaches(namespace, network.gateway, 80)).toBe(true);
-    expect(reaches(client.namespace, network.gateway, 80)).toBe(false);
+    expect(reaches(namespace, network.gateways[0]!, 80)).toBe(true);
+    expect(reaches(client.namespace, network.gateways[0]!, 80)).toBe(false);
   });
 
   test("the kernel takes the table of IPv6, too", () => {
@@ -283,7 +283,7 @@ function tcpSegment({ from, to, flags }: { readonly from: string; readonly to: s
   for (const [index, word] of [++lastPort, 80, 0, 1, 0, 1, 0x5000 | flags, 1024].entries()) {
     segment.setUint16(index * 2, word);
   }
-  const pseudo = [...ipv4Bytes(from), ...ipv4Bytes(to), 0, 6, 0, 20, ...new Uint8Array(segment.buffer)];
+  const pseudo = [...ipBytes(from), ...ipBytes(to), 0, 6, 0, 20, ...new Uint8Array(segment.buffer)];
   let sum = 0;
   for (let index = 0; index < pseudo.length; index += 2) sum += pseudo[index]! * 256 + pseudo[index + 1]!;
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >> 16);

@@ -1,13 +1,13 @@
 /** The table of the policies in the kernel. Edge file. */
-import type { IpFamily } from "../../../lib/base/index.ts";
+import { familyOf, type IpFamily } from "../../../lib/base/index.ts";
 import { isErrno, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
-import { nftFamilyOf, PolicyRules } from "../nft-rules.ts";
+import { PolicyRules } from "../nft-rules.ts";
 import type { RuleChange } from "../planner.ts";
 import type { PolicyTable } from "../policy-table.ts";
 
 export interface NftPolicyTableOptions {
   readonly family: IpFamily;
-  /** Pods always reach the cluster's name server here. Absent: another machine answers. */
+  /** Pods always reach the cluster's name server here. Absent: another machine answers. An address of the other family is ignored. */
   readonly dnsAddress: string | undefined;
 }
 
@@ -25,7 +25,7 @@ export class NftPolicyTable implements PolicyTable {
 
   constructor({ family, dnsAddress }: NftPolicyTableOptions) {
     this.family = family;
-    this.#dnsAddress = dnsAddress;
+    this.#dnsAddress = dnsAddress !== undefined && familyOf(dnsAddress) === family ? dnsAddress : undefined;
     this.#rules = new PolicyRules(tableNames[0], family);
   }
 
@@ -82,7 +82,7 @@ export class NftPolicyTable implements PolicyTable {
   }
 
   #delete(table: string): void {
-    this.#commit(new NftBatch(nftFamilyOf(this.family)).deleteTable(table));
+    this.#commit(new NftBatch(this.family).deleteTable(table));
   }
 
   #commit(batch: NftBatch): void {
@@ -92,6 +92,6 @@ export class NftPolicyTable implements PolicyTable {
   }
 
   get #nft(): NftSocket {
-    return (this.#socket ??= new NftSocket(nftFamilyOf(this.family)));
+    return (this.#socket ??= new NftSocket(this.family));
   }
 }

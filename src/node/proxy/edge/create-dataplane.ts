@@ -1,6 +1,5 @@
 /** Chooses the dataplane that this machine supports. Edge file. */
-import { ipv4Cidr } from "../../../lib/base/index.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { cidrsOf, type IpFamily, type Logger, type World } from "../../../lib/base/index.ts";
 import { isErrno, nft, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import { IptablesDataplane } from "./iptables.ts";
@@ -16,7 +15,7 @@ export interface DataplaneOptions {
    * missing.
    */
   readonly mode: ProxyMode;
-  /** Pod CIDR of the cluster, e.g. `10.42.0.0/16`. */
+  /** Pod CIDR of the cluster, e.g. `10.42.0.0/16`. With two IP families, both CIDRs are lists with a comma. */
   readonly clusterCidr: string;
   readonly serviceCidr: string;
   /** Name of the nf_tables table. One agent of a host owns the data plane, so only tests use another name. */
@@ -25,45 +24,44 @@ export interface DataplaneOptions {
   readonly markBit?: number;
 }
 
-/** Rejects with the reason when the requested mode cannot work. */
-export async function createDataplane(options: DataplaneOptions): Promise<Dataplane> {
-  const { world, mode } = options;
+/** One for each IP family, all of one kind. Rejects with the reason when the requested mode cannot work. */
+export async function createDataplanes(options: DataplaneOptions): Promise<readonly Dataplane[]> {
+  const { world, table = "kubun-services", markBit = 0x4000 } = options;
   const log = world.log.with({ component: "proxy" });
-  const layout = {
+  const serviceCidrs = cidrsOf(options.serviceCidr);
+  const kind = await chooseKind(
+    options.mode,
+    serviceCidrs.map(({ family }) => family),
     log,
-    table: options.table ?? "kubun-services",
-    clusterCidr: ipv4Cidr(options.clusterCidr),
-    serviceCidr: ipv4Cidr(options.serviceCidr),
-    markBit: options.markBit ?? 0x4000,
-  };
-  const nftObstacle = mode === "auto" || mode === "nftables" ? probeNftables() : undefined;
-  switch (mode) {
-    case "nftables":
-      if (nftObstacle !== undefined) throw new Error(`cannot use nf_tables for Services: ${nftObstacle}`);
-      return new NftDataplane({ ...layout, seesSockets: seesSockets() });
-    case "iptables": {
-      const obstacle = await IptablesDataplane.obstacle();
-      if (obstacle !== undefined) throw new Error(`cannot use iptables for Services: ${obstacle}`);
-      return new IptablesDataplane(layout);
-    }
-    case "userspace":
-      return new UserspaceDataplane({ world });
-    case "auto": {
-      if (nftObstacle === undefined) return new NftDataplane({ ...layout, seesSockets: seesSockets() });
-      const obstacle = await IptablesDataplane.obstacle();
-      if (obstacle === undefined) return new IptablesDataplane(layout);
-      log.warn(`Services without kernel rules; nf_tables: ${nftObstacle}; iptables: ${obstacle}`);
-      return new UserspaceDataplane({ world });
-    }
-  }
+  );
+  return serviceCidrs.map((serviceCidr) => {
+    const { family } = serviceCidr;
+    const clusterCidr = cidrsOf(options.clusterCidr).find((range) => range.family === family)!;
+    const layout = { log, table, family, clusterCidr, serviceCidr, markBit };
+    if (kind === "nftables") return new NftDataplane({ ...layout, seesSockets: seesSockets(family) });
+    return kind === "iptables" ? new IptablesDataplane(layout) : new UserspaceDataplane({ world, family });
+  });
+}
+
+async function chooseKind(mode: ProxyMode, families: readonly IpFamily[], log: Logger): Promise<Dataplane["name"]> {
+  if (mode === "userspace") return mode;
+  const first = (obstacles: readonly (string | undefined)[]) => obstacles.find((each) => each !== undefined);
+  const nftObstacle = mode === "iptables" ? "not wanted" : first(families.map(probeNftables));
+  if (nftObstacle === undefined) return "nftables";
+  if (mode === "nftables") throw new Error(`cannot use nf_tables for Services: ${nftObstacle}`);
+  const obstacle = first(await Promise.all(families.map((family) => IptablesDataplane.obstacle(family))));
+  if (obstacle === undefined) return "iptables";
+  if (mode === "iptables") throw new Error(`cannot use iptables for Services: ${obstacle}`);
+  log.warn(`Services without kernel rules; nf_tables: ${nftObstacle}; iptables: ${obstacle}`);
+  return "userspace";
 }
 
 /** The module nft_socket may be missing. */
-export function seesSockets(): boolean {
+export function seesSockets(family: IpFamily): boolean {
   const table = `kubun-probe-socket-${process.pid}`;
   try {
-    using socket = new NftSocket();
-    const batch = new NftBatch()
+    using socket = new NftSocket(family);
+    const batch = new NftBatch(family)
       .addTable(table)
       .addChain(table, "nat", { type: "nat", hook: "prerouting", priority: -105 });
     batch.addRule(table, "nat", [nft.requireSocket(8), nft.verdict({ type: "accept" })]);
@@ -77,11 +75,11 @@ export function seesSockets(): boolean {
 /**
  * Undefined when nf_tables works, else the reason. Creates a table without hooks with everything that the rules need.
  */
-function probeNftables(): string | undefined {
+function probeNftables(family: IpFamily): string | undefined {
   const table = `kubun-probe-${process.pid}`;
   try {
-    using nft = new NftSocket();
-    const batch = new NftBatch()
+    using nft = new NftSocket(family);
+    const batch = new NftBatch(family)
       .addTable(table)
       .addChain(table, "nat", { type: "nat", hook: "output", priority: -105 });
     batch.addSet(table, "map", { key: ["address", "protocol", "port"], data: "verdict" });
@@ -90,7 +88,7 @@ function probeNftables(): string | undefined {
   } catch (error) {
     if (isErrno(error, "EPERM", "EACCES")) return "it needs root (CAP_NET_ADMIN)";
     if (isErrno(error, "EPROTONOSUPPORT", "EAFNOSUPPORT", "EOPNOTSUPP", "ENOENT")) {
-      return "this kernel lacks nf_tables or its NAT chains (modules nf_tables, nft_chain_nat)";
+      return `this kernel lacks nf_tables or its NAT chains for ${family} (modules nf_tables, nft_chain_nat)`;
     }
     return error instanceof Error ? error.message : String(error);
   }

@@ -1,15 +1,15 @@
 /**
- * The kernel dataplanes on real packets, one suite for all: a node in a network namespace of its own, pods attached by the pod network,
+ * The kernel dataplanes on real packets, one suite for all of them and both IP families: a node in a network namespace of its own, pods attached by the pod network,
  * and a second machine behind it. Nothing here touches the namespace the tests were started in.
  */
-import { ipv4Cidr } from "../../../lib/base/index.ts";
+import { anyAddress, cidrOf, familyOf, hostCidr, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { openSync, closeSync } from "node:fs";
 import { join } from "node:path";
 import type { Node, Service } from "../../../api/types/core.v1.ts";
 import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
 import { createSystemWorld } from "../../../lib/base/edge.ts";
-import { NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "../../../lib/netlink/index.ts";
+import { kernelHas, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "../../../lib/netlink/index.ts";
 import { setNetworkNamespace } from "../../../lib/linux/edge/index.ts";
 import { createPodNetwork, type NodePodNetwork } from "../../network/edge/index.ts";
 import { codeOf, Connection, connectMachines, isRoot, Listener, TestNamespace } from "../../../../test/netns/netns.ts";
@@ -25,11 +25,20 @@ import { createProxy, type Proxy } from "../proxy.ts";
 import { testFolder } from "../../../../test/support/test-folder.ts";
 
 const world = createSystemWorld({ level: "error" });
-const clusterCidr = "10.42.0.0/16";
-const serviceCidr = "10.43.0.0/16";
-const vip = "10.43.0.80";
-const nodeAddress = "192.0.2.1";
-const outsideAddress = "192.0.2.9";
+const addressesByFamily = {
+  IPv4: {
+    ...{ clusterCidr: "10.42.0.0/16", podCidr: "10.42.0.0/24", gateway: "10.42.0.1" },
+    ...{ serviceCidr: "10.43.0.0/16", vip: "10.43.0.80", otherVip: "10.43.0.81" },
+    ...{ subnet: "192.0.2.0/24", node: "192.0.2.1", outside: "192.0.2.9", external: "192.0.2.50" },
+    sourceRanges: ["198.51.100.0/24", "192.0.2.8/29"],
+  },
+  IPv6: {
+    ...{ clusterCidr: "fd00:42::/56", podCidr: "fd00:42::/64", gateway: "fd00:42::1" },
+    ...{ serviceCidr: "fd00:43::/112", vip: "fd00:43::80", otherVip: "fd00:43::81" },
+    ...{ subnet: "2001:db8::/64", node: "2001:db8::1", outside: "2001:db8::9", external: "2001:db8::50" },
+    sourceRanges: ["0.0.0.0/0", "2001:db8:1::/48", "2001:db8::8/125"],
+  },
+} as const;
 
 interface Pod {
   readonly namespace: TestNamespace;
@@ -45,25 +54,20 @@ let endpointSlices: MemoryInformer<EndpointSlice>;
 let proxy: Proxy;
 let cleanUp: Disposable[];
 
-const layout = {
-  log: world.log,
-  table: "kubun-services",
-  clusterCidr: ipv4Cidr(clusterCidr),
-  serviceCidr: ipv4Cidr(serviceCidr),
-  markBit: 0x4000,
-};
-const dataplanes: Readonly<Record<string, () => Dataplane>> = {
-  nftables: () => new NftDataplane(layout),
-  iptables: () => new IptablesDataplane(layout),
-};
-const iptablesObstacle = isRoot ? await IptablesDataplane.obstacle() : undefined;
+const iptablesObstacle = isRoot ? await IptablesDataplane.obstacle("IPv4") : undefined;
 if (iptablesObstacle !== undefined) console.log(`skipped: the iptables dataplane, since ${iptablesObstacle}`);
-const runnable = Object.keys(dataplanes).filter((name) => name !== "iptables" || iptablesObstacle === undefined);
+if (!kernelHas("IPv6")) console.log("skipped: the dataplanes of IPv6, which this kernel lacks");
+const runnable = ipFamilies
+  .filter(kernelHas)
+  .flatMap((family) =>
+    (iptablesObstacle === undefined ? ["nftables", "iptables"] : ["nftables"]).map((name) => ({ name, family })),
+  );
 
 let newDataplane: () => Dataplane;
+let addresses: (typeof addressesByFamily)[IpFamily];
 
 function newProxy(): Proxy {
-  return createProxy({ world, services, endpointSlices, nodeName: testNode, dataplane: newDataplane() });
+  return createProxy({ world, services, endpointSlices, nodeName: testNode, dataplanes: [newDataplane()] });
 }
 
 async function pod(name: string): Promise<Pod> {
@@ -77,9 +81,17 @@ async function pod(name: string): Promise<Pod> {
 function outside(): TestNamespace {
   const machine = new TestNamespace();
   cleanUp.push(machine);
-  connectMachines(node, machine, { subnet: "192.0.2.0/24", nodeAddress, machineAddress: outsideAddress });
+  connectMachines(node, machine, {
+    subnet: addresses.subnet,
+    nodeAddress: addresses.node,
+    machineAddress: addresses.outside,
+  });
   using route = machine.run(() => new RouteSocket());
-  route.setRoute({ destination: "0.0.0.0/0", gateway: nodeAddress, interfaceIndex: route.link("eth0")?.index ?? 0 });
+  route.setRoute({
+    destination: `${anyAddress[familyOf(addresses.node)]}/0`,
+    gateway: addresses.node,
+    interfaceIndex: route.link("eth0")?.index ?? 0,
+  });
   return machine;
 }
 
@@ -111,7 +123,7 @@ async function hammer(...args: readonly string[]): Promise<{ report(): Promise<H
 }
 
 function serve(where: Pod, port = 8080): Listener {
-  const listener = where.namespace.listen("0.0.0.0", port);
+  const listener = where.namespace.listen(anyAddress[familyOf(where.ip)], port);
   cleanUp.push(listener);
   return listener;
 }
@@ -127,16 +139,27 @@ function talk(client: TestNamespace, address: string, port: number, listener: Li
   return accepted.peer;
 }
 
-describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
+describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, family }) => {
+  const { clusterCidr, podCidr, gateway, serviceCidr, vip, otherVip, external, sourceRanges } =
+    addressesByFamily[family];
+  const { node: nodeAddress, outside: outsideAddress } = addressesByFamily[family];
+  const any = anyAddress[family];
+  const iptables = family === "IPv4" ? "iptables" : "ip6tables";
+  const layout = {
+    ...{ log: world.log, table: "kubun-services", family, markBit: 0x4000 },
+    ...{ clusterCidr: cidrOf(clusterCidr), serviceCidr: cidrOf(serviceCidr) },
+  };
+
   beforeEach(async () => {
-    newDataplane = dataplanes[name]!;
+    addresses = addressesByFamily[family];
+    newDataplane = () => (name === "nftables" ? new NftDataplane(layout) : new IptablesDataplane(layout));
     cleanUp = [];
     directory = testFolder();
     home = openSync("/proc/thread-self/ns/net", "r");
     node = new TestNamespace().loopbackUp();
     // The node's own sockets and settings belong to its namespace.
     setNetworkNamespace(node.fd);
-    network = createPodNetwork({ world, directory, podCidr: "10.42.0.0/24", clusterCidr });
+    network = createPodNetwork({ world, directory, podCidr, clusterCidr });
     await network.start();
     services = new MemoryInformer();
     endpointSlices = new MemoryInformer();
@@ -160,9 +183,9 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     proxy.start();
     await applied();
     expect(talk(client.namespace, vip, 80, listener)).toBe(client.ip);
-    expect(talk(node, vip, 80, listener)).toBe(network.gateway);
+    expect(talk(node, vip, 80, listener)).toBe(gateway);
     // Hairpin: its own packets must come back with another source.
-    expect(talk(server.namespace, vip, 80, listener)).toBe(network.gateway);
+    expect(talk(server.namespace, vip, 80, listener)).toBe(gateway);
   });
 
   test("node ports answer on 127.0.0.1, on the node's addresses, to pods and to outsiders", async () => {
@@ -173,15 +196,16 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
     proxy.start();
     await applied();
-    expect(talk(node, "127.0.0.1", 30080, listener)).toBe(network.gateway);
+    if (family === "IPv4") expect(talk(node, "127.0.0.1", 30080, listener)).toBe(gateway);
+    else expect(codeOf(() => node.connect("::1", 30080))).toBe("ECONNREFUSED");
     expect(talk(node, nodeAddress, 30080, listener)).toBe(nodeAddress);
     expect(talk(client.namespace, nodeAddress, 30080, listener)).toBe(client.ip);
-    expect(talk(client.namespace, network.gateway, 30080, listener)).toBe(client.ip);
+    expect(talk(client.namespace, gateway, 30080, listener)).toBe(client.ip);
     // Sent to a pod of this node, the client keeps its address.
     expect(talk(machine, nodeAddress, 30080, listener)).toBe(outsideAddress);
   });
 
-  test("neighbours do not reach the node's loopback", async () => {
+  test.if(family === "IPv4")("neighbours do not reach the node's loopback", async () => {
     const machine = outside();
     // UDP: nothing needs to find its way back to show that something came in.
     using secret = node.udp("127.0.0.1", 7777);
@@ -247,13 +271,13 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     await applied();
     for (const from of [client.namespace, node]) {
       expect(codeOf(() => from.connect(vip, 80))).toBe("ECONNREFUSED");
-      using udp = from.udp().connect(vip, 53);
+      using udp = from.udp(any).connect(vip, 53);
       // To the sender itself the kernel says so on send already, and in its own words.
       expect(codeOf(() => udp.send("x").receive())).toBe(from === node ? "EPERM" : "ECONNREFUSED");
-      expect(codeOf(() => from.connect(network.gateway, 30080))).toBe("ECONNREFUSED");
+      expect(codeOf(() => from.connect(gateway, 30080))).toBe("ECONNREFUSED");
       // No such port, and no such Service.
       expect(codeOf(() => from.connect(vip, 81))).toBe("ECONNREFUSED");
-      expect(codeOf(() => from.connect("10.43.9.9", 80))).toBe("ECONNREFUSED");
+      expect(codeOf(() => from.connect(otherVip, 80))).toBe("ECONNREFUSED");
     }
   });
 
@@ -294,7 +318,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
   });
 
   // iptables-nft rewrites chains while packets are in them; it promises less.
-  test.skipIf(name !== "nftables")(
+  test.if(name === "nftables" && family === "IPv4")(
     "no connection fails while endpoints come and go",
     async () => {
       const servers = await Promise.all(["a", "b", "c", "d"].map(pod));
@@ -337,13 +361,13 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
 
   test("a UDP flow moves on when its endpoint goes", async () => {
     const [a, b, client] = [await pod("a"), await pod("b"), await pod("client")];
-    using serverA = a.namespace.udp("0.0.0.0", 5353);
-    using serverB = b.namespace.udp("0.0.0.0", 5353);
+    using serverA = a.namespace.udp(any, 5353);
+    using serverB = b.namespace.udp(any, 5353);
     services.put(service("dns", vip, [{ port: 53, protocol: "UDP" }]));
     endpointSlices.put(slice("dns", [a.ip], [{ port: 5353, protocol: "UDP" }]));
     proxy.start();
     await applied();
-    using flow = client.namespace.udp().connect(vip, 53);
+    using flow = client.namespace.udp(any).connect(vip, 53);
     flow.send("one");
     const first = serverA.receive();
     expect(first).toMatchObject({ text: "one", address: client.ip });
@@ -407,27 +431,27 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
       expect(talk(machine, nodeAddress, 30080, listenHere)).toBe(outsideAddress);
     }
     expect(listenElsewhere.hasConnection).toBe(false);
-    for (let index = 0; index < 40; index++) client.namespace.connect(network.gateway, 30080)[Symbol.dispose]();
+    for (let index = 0; index < 40; index++) client.namespace.connect(gateway, 30080)[Symbol.dispose]();
     expect([listenHere.hasConnection, listenElsewhere.hasConnection]).toEqual([true, true]);
     // Nothing here: outsiders get silence (another node may have one), insiders are served.
     endpointSlices.put(slice("web", [remote], [{ port: 8080 }]));
     await applied();
     expect(codeOf(() => machine.connect(nodeAddress, 30080, { timeoutMs: 100 }))).toBe("EINPROGRESS");
-    client.namespace.connect(network.gateway, 30080)[Symbol.dispose]();
+    client.namespace.connect(gateway, 30080)[Symbol.dispose]();
   });
 
-  test.skipIf(name !== "nftables" || !seesSockets())(
+  test.skipIf(name !== "nftables" || !seesSockets(family))(
     "a program of the node keeps its port, and a load balancer has it otherwise",
     async () => {
       const machine = outside();
       const server = await pod("server");
       const listener = serve(server);
-      const addresses = [{ type: "InternalIP", address: nodeAddress }];
-      const nodes = new MemoryInformer<Node>().put({ metadata: { name: testNode }, status: { addresses } });
+      const status = { addresses: [{ type: "InternalIP", address: nodeAddress }] };
+      const nodes = new MemoryInformer<Node>().put({ metadata: { name: testNode }, status });
       await proxy.destroy();
       const reserved = { nodes, ports: [] };
       const dataplane = new NftDataplane({ ...layout, seesSockets: true });
-      proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplane, reserved });
+      proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplanes: [dataplane], reserved });
       const ports = [{ port: 5432, protocol: "TCP" as const }];
       const ingress = [{ ip: nodeAddress, ports }];
       const web = service("web", vip, [{ port: 5432 }], { type: "LoadBalancer" });
@@ -437,7 +461,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
       await applied();
       expect(talk(machine, nodeAddress, 5432, listener)).toBe(outsideAddress);
       {
-        using program = node.listen("0.0.0.0", 5432);
+        using program = node.listen(any, 5432);
         expect(talk(machine, nodeAddress, 5432, program)).toBe(outsideAddress);
         endpointSlices.put(slice("web", [], [{ port: 8080 }]));
         await applied();
@@ -459,7 +483,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
       status: { loadBalancer: { ingress: [{ ip: nodeAddress }] } },
     });
     const blocked = (from: TestNamespace) => codeOf(() => from.connect(nodeAddress, 80, { timeoutMs: 100 }));
-    services.put(balanced("198.51.100.0/24", "192.0.2.8/29"));
+    services.put(balanced(...sourceRanges));
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
     proxy.start();
     await applied();
@@ -469,7 +493,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     expect(talk(node, nodeAddress, 80, listener)).toBe(nodeAddress);
     using open = machine.connect(nodeAddress, 80);
     using accepted = listener.accept();
-    services.put(balanced(`${client.ip}/32`));
+    services.put(balanced(hostCidr(client.ip)));
     await applied();
     expect(blocked(machine)).toBe("EINPROGRESS");
     expect(talk(machine, nodeAddress, 30080, listener)).toBe(outsideAddress);
@@ -490,7 +514,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     endpointSlices.put(slice("web", [{ address: remote.ip, nodeName: "node-2" }], [{ port: 8080 }]));
     proxy.start();
     await applied();
-    expect(talk(machine, nodeAddress, 30080, listener)).toBe(network.gateway);
+    expect(talk(machine, nodeAddress, 30080, listener)).toBe(gateway);
   });
 
   test("rules that keep servers apart can be removed before the proxy runs", async () => {
@@ -500,7 +524,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
       { name: "http", port: 80 },
       { name: "raft", port: 2380 },
     ];
-    services.put(service("greedy", vip, ports, { externalIPs: ["192.0.2.50"] }));
+    services.put(service("greedy", vip, ports, { externalIPs: [external.toUpperCase()] }));
     endpointSlices.put(
       slice(
         "greedy",
@@ -510,19 +534,19 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     );
     proxy.start();
     await applied();
-    expect(talk(client.namespace, "192.0.2.50", 2380, listener)).toBe(client.ip);
-    if (newDataplane !== dataplanes["nftables"]) return;
+    expect(talk(client.namespace, external, 2380, listener)).toBe(client.ip);
+    if (name !== "nftables") return;
     await proxy.stop();
     expect(releasePorts({ ports: [2380], serviceCidr: layout.serviceCidr, table: layout.table })).toBe(1);
-    expect(() => client.namespace.connect("192.0.2.50", 2380, { timeoutMs: 50 })).toThrow();
-    expect(talk(client.namespace, "192.0.2.50", 80, listener)).toBe(client.ip);
+    expect(() => client.namespace.connect(external, 2380, { timeoutMs: 50 })).toThrow();
+    expect(talk(client.namespace, external, 80, listener)).toBe(client.ip);
     expect(talk(client.namespace, vip, 2380, listener)).toBe(client.ip);
   });
 
   test("a restart replaces what an earlier run left, and open connections live on", async () => {
     const [server, client] = [await pod("server"), await pod("client")];
     const listener = serve(server);
-    services.put(service("web", vip, [{ port: 80 }]), service("gone", "10.43.0.81", [{ port: 80 }]));
+    services.put(service("web", vip, [{ port: 80 }]), service("gone", otherVip, [{ port: 80 }]));
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]), slice("gone", [server.ip], [{ port: 8080 }]));
     proxy.start();
     await applied();
@@ -535,7 +559,7 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     proxy = newProxy();
     proxy.start();
     await applied();
-    expect(codeOf(() => client.namespace.connect("10.43.0.81", 80))).toBe("ECONNREFUSED");
+    expect(codeOf(() => client.namespace.connect(otherVip, 80))).toBe("ECONNREFUSED");
     expect(talk(client.namespace, vip, 80, listener)).toBe(client.ip);
     connection.write("hello");
     expect(accepted.read()).toBe("hello");
@@ -545,19 +569,19 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     const dataplane = newDataplane();
     await dataplane.replace([]);
     expect(await dataplane.isIntact()).toBe(true);
-    using nft = new NftSocket();
-    nft.commit(new NftBatch().addTable("somebody-else"));
+    using nft = new NftSocket(family);
+    nft.commit(new NftBatch(family).addTable("somebody-else"));
     expect(await dataplane.isIntact()).toBe(true);
-    if (name === "nftables") nft.commit(new NftBatch().deleteTable("kubun-services-a"));
-    else expect(Bun.spawnSync(["iptables", "-t", "nat", "-F", "PREROUTING"]).exitCode).toBe(0);
+    if (name === "nftables") nft.commit(new NftBatch(family).deleteTable("kubun-services-a"));
+    else expect(Bun.spawnSync([iptables, "-t", "nat", "-F", "PREROUTING"]).exitCode).toBe(0);
     expect(await dataplane.isIntact()).toBe(false);
     await dataplane.destroy();
     dataplane.close();
-    nft.commit(new NftBatch().deleteTable("somebody-else"));
+    nft.commit(new NftBatch(family).deleteTable("somebody-else"));
   });
 
   test("destroy leaves nothing", async () => {
-    using nft = new NftSocket();
+    using nft = new NftSocket(family);
     using route = new RouteSocket();
     const server = await pod("server");
     services.put(service("web", vip, [{ port: 80, nodePort: 30080 }], { type: "NodePort" }));
@@ -569,13 +593,15 @@ describe.skipIf(!isRoot).each(runnable)("%s dataplane", (name) => {
     await proxy.destroy();
     expect(nft.tables().filter((table) => table.startsWith("kubun-services"))).toEqual([]);
     expect(nft.chains().filter((chain) => chain.name.startsWith("KUBUN"))).toEqual([]);
-    if (name === "iptables") expect(Bun.spawnSync(["iptables-save"]).stdout.toString()).not.toContain("KUBUN");
-    expect(route.routes().filter((each) => each.destination === serviceCidr)).toEqual([]);
+    if (name === "iptables") expect(Bun.spawnSync([`${iptables}-save`]).stdout.toString()).not.toContain("KUBUN");
+    expect(route.routes(family).filter((each) => each.destination === serviceCidr)).toEqual([]);
     expect(readSysctl("net/ipv4/conf/all/route_localnet")).toBe("0");
     await network.destroy();
     if (name === "nftables") expect(nft.tables()).toEqual([]);
     expect(route.links().map((link) => link.name)).toEqual(["lo"]);
-    expect(route.routes()).toEqual([]);
-    expect(route.addresses().map((each) => each.address)).toEqual(["127.0.0.1/8"]);
+    expect(route.routes(family).filter(({ destination }) => destination !== "::1/128")).toEqual([]);
+    expect(route.addresses(family).map((each) => each.address)).toEqual([
+      family === "IPv4" ? "127.0.0.1/8" : "::1/128",
+    ]);
   });
 });

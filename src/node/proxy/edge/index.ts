@@ -1,4 +1,4 @@
-export { createDataplane } from "./create-dataplane.ts";
+export { createDataplanes } from "./create-dataplane.ts";
 export type { DataplaneOptions, ProxyMode } from "./create-dataplane.ts";
 export { HealthCheckPorts } from "./health-checks.ts";
 export { releasePorts } from "./release-ports.ts";

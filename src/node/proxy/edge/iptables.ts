@@ -1,7 +1,6 @@
 /** The iptables dataplane, for kernels or containers without access to nf_tables. Edge file. */
-import { formatIpv4Cidr } from "../../../lib/base/index.ts";
-import type { Logger } from "../../../lib/base/index.ts";
-import { forgetConnections, readSysctl, RouteSocket, writeSysctl } from "../../../lib/netlink/index.ts";
+import type { IpFamily, Logger } from "../../../lib/base/index.ts";
+import { forgetConnections } from "../../../lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import {
   chainPrefix,
@@ -13,43 +12,49 @@ import {
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { staleUdpFlows } from "../rules/udp-flows.ts";
+import { prepareHost, restoreHost } from "./host.ts";
 
 export interface IptablesOptions extends IptablesLayout {
   readonly log: Logger;
 }
 
 const tables = Object.keys(iptablesHooks) as IptablesTable[];
-const localnetSysctl = "net/ipv4/conf/all/route_localnet";
+const programs = { IPv4: "iptables", IPv6: "ip6tables" } as const;
 const lockSeconds = "5";
 
 export class IptablesDataplane implements Dataplane {
   readonly name = "iptables";
   readonly description =
     "Services through iptables: everything that nf_tables does, but a change takes longer the more Services there are";
+  readonly family: IpFamily;
+  readonly #program: string;
   readonly #options: IptablesOptions;
   #frontends = new Map<string, Frontend>();
 
   constructor(options: IptablesOptions) {
+    this.family = options.family;
+    this.#program = programs[options.family];
     this.#options = options;
   }
 
   /** Undefined when iptables works, else what is missing. */
-  static async obstacle(): Promise<string | undefined> {
-    for (const command of ["iptables", "iptables-restore", "iptables-save"]) {
+  static async obstacle(family: IpFamily): Promise<string | undefined> {
+    const program = programs[family];
+    for (const command of [program, `${program}-restore`, `${program}-save`]) {
       if (Bun.which(command) === null) return `the command ${command} is not installed (package iptables)`;
     }
-    const { exitCode, stderr } = await run(["iptables", "-w", lockSeconds, "-t", "nat", "-S", "OUTPUT"]);
-    return exitCode === 0 ? undefined : `iptables -t nat fails: ${stderr.trim()}`;
+    const { exitCode, stderr } = await run([program, "-w", lockSeconds, "-t", "nat", "-S", "OUTPUT"]);
+    return exitCode === 0 ? undefined : `${program} -t nat fails: ${stderr.trim()}`;
   }
 
   async replace(frontends: readonly Frontend[]): Promise<void> {
     await this.#restore(frontends);
-    this.#prepareHost();
+    prepareHost(this.#options);
     for (const table of tables) {
       for (const [from, to] of iptablesHooks[table]) {
         const rule = ["-t", table, "-w", lockSeconds];
-        if ((await run(["iptables", ...rule, "-C", from, "-j", to])).exitCode === 0) continue;
-        await mustRun(["iptables", ...rule, "-I", from, "-j", to]);
+        if ((await run([this.#program, ...rule, "-C", from, "-j", to])).exitCode === 0) continue;
+        await mustRun([this.#program, ...rule, "-I", from, "-j", to]);
       }
     }
     this.#frontends = new Map(frontends.map((frontend) => [frontend.key, frontend]));
@@ -70,7 +75,7 @@ export class IptablesDataplane implements Dataplane {
   async isIntact(): Promise<boolean> {
     for (const table of tables) {
       for (const [from, to] of iptablesHooks[table]) {
-        const { exitCode } = await run(["iptables", "-w", lockSeconds, "-t", table, "-C", from, "-j", to]);
+        const { exitCode } = await run([this.#program, "-w", lockSeconds, "-t", table, "-C", from, "-j", to]);
         if (exitCode !== 0) return false;
       }
     }
@@ -85,7 +90,7 @@ export class IptablesDataplane implements Dataplane {
     const left = await this.#chains();
     for (const table of tables) {
       for (const [from, to] of iptablesHooks[table]) {
-        while ((await run(["iptables", "-w", lockSeconds, "-t", table, "-D", from, "-j", to])).exitCode === 0);
+        while ((await run([this.#program, "-w", lockSeconds, "-t", table, "-D", from, "-j", to])).exitCode === 0);
       }
     }
     const lines = tables.flatMap((table) => {
@@ -100,23 +105,19 @@ export class IptablesDataplane implements Dataplane {
             "",
           ];
     });
-    if (lines.length > 0) await mustRun(restoreCommand, lines.join("\n"));
-    if (tables.some((table) => (left[table] ?? []).length > 0)) writeSysctl(localnetSysctl, "0");
-    using route = new RouteSocket();
-    const loopback = route.link("lo");
-    if (loopback === undefined) return;
-    route.deleteRoute({ destination: formatIpv4Cidr(this.#options.serviceCidr), interfaceIndex: loopback.index });
+    if (lines.length > 0) await mustRun(restoreCommand(this.#program), lines.join("\n"));
+    restoreHost(this.#options, lines.length > 0);
   }
 
   async #restore(frontends: readonly Frontend[]): Promise<void> {
-    await mustRun(restoreCommand, restoreInput(frontends, this.#options, await this.#chains()));
+    await mustRun(restoreCommand(this.#program), restoreInput(frontends, this.#options, await this.#chains()));
   }
 
   /** kubun's existing chains, by table. */
   async #chains(): Promise<Partial<Record<IptablesTable, string[]>>> {
     const found: Partial<Record<IptablesTable, string[]>> = {};
     for (const table of tables) {
-      const { stdout } = await run(["iptables-save", "-t", table]);
+      const { stdout } = await run([`${this.#program}-save`, "-t", table]);
       found[table] = stdout.split("\n").flatMap((line) => {
         const name = /^:(\S+)/.exec(line)?.[1];
         return name?.startsWith(chainPrefix) ? [name] : [];
@@ -125,23 +126,13 @@ export class IptablesDataplane implements Dataplane {
     return found;
   }
 
-  /** See the nf_tables dataplane. */
-  #prepareHost(): void {
-    using route = new RouteSocket();
-    const loopback = route.link("lo");
-    if (loopback !== undefined) {
-      route.setRoute({ destination: formatIpv4Cidr(this.#options.serviceCidr), interfaceIndex: loopback.index });
-    }
-    if (readSysctl(localnetSysctl) !== "1") writeSysctl(localnetSysctl, "1");
-  }
-
   #forget(changes: readonly FrontendChange[]): void {
     const isStale = staleUdpFlows(changes);
-    if (isStale !== undefined) forgetConnections(isStale);
+    if (isStale !== undefined) forgetConnections(this.family, isStale);
   }
 }
 
-const restoreCommand = ["iptables-restore", "-w", lockSeconds, "--noflush"];
+const restoreCommand = (program: string): readonly string[] => [`${program}-restore`, "-w", lockSeconds, "--noflush"];
 
 interface Outcome {
   readonly exitCode: number;

@@ -1,26 +1,17 @@
 /** The nf_tables dataplane: converts frontends to set elements and commits them over netlink. Edge file. */
-import { formatIpv4Cidr } from "../../../lib/base/index.ts";
-import type { Logger } from "../../../lib/base/index.ts";
-import {
-  forgetConnections,
-  NftBatch,
-  NftSocket,
-  readSysctl,
-  RouteSocket,
-  writeSysctl,
-} from "../../../lib/netlink/index.ts";
+import type { IpFamily, Logger } from "../../../lib/base/index.ts";
+import { forgetConnections, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import { commitChange, emptyState, planChange, planReplacement } from "../rules/nft-diff.ts";
 import { addEndpointChain, beginTable, type Layout } from "../rules/nft-layout.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { staleUdpFlows } from "../rules/udp-flows.ts";
+import { prepareHost, restoreHost } from "./host.ts";
 
 export interface NftDataplaneOptions extends Layout {
   readonly log: Logger;
 }
-
-const localnetSysctl = "net/ipv4/conf/all/route_localnet";
 
 /** Names of the table. A replacement is created under the other name. */
 export const tableNames = (table: string): [string, string] => [`${table}-a`, `${table}-b`];
@@ -29,8 +20,9 @@ export class NftDataplane implements Dataplane {
   readonly name = "nftables";
   readonly description =
     "Services through nf_tables: cluster IPs, external IPs and node ports (also on 127.0.0.1), for pods and for this machine";
+  readonly family: IpFamily;
   readonly #options: NftDataplaneOptions;
-  #sockets: { readonly nft: NftSocket; readonly route: RouteSocket } | undefined;
+  #socket: NftSocket | undefined;
   /** Layout of the table in force, with its name. */
   #layout: Layout;
   #state = emptyState();
@@ -38,6 +30,7 @@ export class NftDataplane implements Dataplane {
   #tableHandle = 0n;
 
   constructor(options: NftDataplaneOptions) {
+    this.family = options.family;
     this.#options = options;
     this.#layout = options;
   }
@@ -49,31 +42,31 @@ export class NftDataplane implements Dataplane {
    */
   async replace(frontends: readonly Frontend[]): Promise<void> {
     const [old, other] = this.#tables();
-    if (old !== undefined && other !== undefined) this.#commit(new NftBatch().deleteTable(other));
+    if (old !== undefined && other !== undefined) this.#commit(new NftBatch(this.family).deleteTable(other));
     const [first, second] = tableNames(this.#options.table);
     const layout = { ...this.#options, table: old === first ? second : first };
     const batch = beginTable(layout);
-    const change = planReplacement(frontends);
+    const change = planReplacement(this.family, frontends);
     for (const chain of change.newChains) addEndpointChain(batch, layout, chain);
     for (const [set, elements] of change.add) batch.addElements(layout.table, set, elements);
-    this.#prepareHost();
+    prepareHost(layout);
     this.#commit(batch);
     this.#layout = layout;
     this.#state = emptyState();
     commitChange(this.#state, change);
     this.#tableHandle = this.#nft.table(layout.table)?.handle ?? 0n;
-    if (old !== undefined) this.#commit(new NftBatch().deleteTable(old));
+    if (old !== undefined) this.#commit(new NftBatch(this.family).deleteTable(old));
     this.#forget(staleUdpFlows(frontends.map((after) => ({ before: undefined, after }))));
   }
 
   async update(changes: readonly FrontendChange[]): Promise<void> {
-    const change = planChange(this.#state, changes);
+    const change = planChange(this.family, this.#state, changes);
     // Chains come first, in a transaction of their own: a packet during a commit sees new elements but no rules of
     // chains that are new, and would leave untranslated.
-    const chains = new NftBatch();
+    const chains = new NftBatch(this.family);
     for (const chain of change.newChains) addEndpointChain(chains, this.#layout, chain);
     this.#commit(chains);
-    const batch = new NftBatch();
+    const batch = new NftBatch(this.family);
     for (const [set, elements] of change.remove) batch.deleteElements(this.#layout.table, set, elements);
     for (const [set, elements] of change.add) batch.addElements(this.#layout.table, set, elements);
     this.#commit(batch);
@@ -91,23 +84,16 @@ export class NftDataplane implements Dataplane {
   }
 
   close(): void {
-    this.#sockets?.nft[Symbol.dispose]();
-    this.#sockets?.route[Symbol.dispose]();
-    this.#sockets = undefined;
+    this.#socket?.[Symbol.dispose]();
+    this.#socket = undefined;
   }
 
   async destroy(): Promise<void> {
-    const { serviceCidr } = this.#options;
     const tables = this.#tables();
-    const batch = new NftBatch();
+    const batch = new NftBatch(this.family);
     for (const table of tables) batch.deleteTable(table);
     this.#nft.commit(batch);
-    // kubun's table existed, so kubun had also changed the setting.
-    if (tables.length > 0) writeSysctl(localnetSysctl, "0");
-    const loopback = this.#route.link("lo");
-    if (loopback !== undefined) {
-      this.#route.deleteRoute({ destination: formatIpv4Cidr(serviceCidr), interfaceIndex: loopback.index });
-    }
+    restoreHost(this.#options, tables.length > 0);
   }
 
   /** The existing tables. There are two when an earlier run ended in the middle of a replacement. */
@@ -116,28 +102,7 @@ export class NftDataplane implements Dataplane {
   }
 
   get #nft(): NftSocket {
-    return this.#open().nft;
-  }
-
-  get #route(): RouteSocket {
-    return this.#open().route;
-  }
-
-  #open(): { readonly nft: NftSocket; readonly route: RouteSocket } {
-    return (this.#sockets ??= { nft: new NftSocket(), route: new RouteSocket() });
-  }
-
-  /**
-   * A route to the cluster IPs. Without one, a machine without a default route cannot connect to them, because the
-   * kernel routes before the rules run. No packet takes this route: its destination is rewritten first.
-   */
-  #prepareHost(): void {
-    const loopback = this.#route.link("lo");
-    if (loopback !== undefined) {
-      if (!loopback.up) this.#route.setUp(loopback.index);
-      this.#route.setRoute({ destination: formatIpv4Cidr(this.#options.serviceCidr), interfaceIndex: loopback.index });
-    }
-    if (readSysctl(localnetSysctl) !== "1") writeSysctl(localnetSysctl, "1");
+    return (this.#socket ??= new NftSocket(this.family));
   }
 
   #commit(batch: NftBatch): void {
@@ -148,7 +113,7 @@ export class NftDataplane implements Dataplane {
 
   #forget(isStale: ReturnType<typeof staleUdpFlows>): void {
     if (isStale === undefined) return;
-    const flows = forgetConnections(isStale);
+    const flows = forgetConnections(this.family, isStale);
     if (flows > 0) this.#options.log.debug("forgot stale UDP flows", { flows });
   }
 }

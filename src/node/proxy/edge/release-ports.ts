@@ -5,7 +5,7 @@
  * addresses, may redirect the traffic between servers. The proxy would replace them, but it starts only when the servers
  * have reached each other.
  */
-import { type Ipv4Cidr, ipv4CidrContains } from "../../../lib/base/index.ts";
+import { anyAddress, type Cidr, cidrHas, formatIpBytes } from "../../../lib/base/index.ts";
 import { isErrno, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
 import { serviceSets } from "../rules/nft-layout.ts";
 import { tableNames } from "./nftables.ts";
@@ -15,7 +15,8 @@ const protocolTcp = 6;
 export interface ReleaseOptions {
   /** TCP ports of the servers. */
   readonly ports: readonly number[];
-  readonly serviceCidr: Ipv4Cidr;
+  /** The rules are those of its IP family. */
+  readonly serviceCidr: Cidr;
   /** Name of the nf_tables table. Only tests use another one than the default. */
   readonly table?: string;
 }
@@ -23,8 +24,8 @@ export interface ReleaseOptions {
 /** Deletes the rules for these ports of external addresses. Returns how many there were. Does nothing without rights. */
 export function releasePorts({ ports, serviceCidr, table = "kubun-services" }: ReleaseOptions): number {
   try {
-    using nft = new NftSocket();
-    const batch = new NftBatch();
+    using nft = new NftSocket(serviceCidr.family);
+    const batch = new NftBatch(serviceCidr.family);
     let count = 0;
     for (const name of tableNames(table)) {
       for (const set of serviceSets) {
@@ -42,9 +43,8 @@ export function releasePorts({ ports, serviceCidr, table = "kubun-services" }: R
 }
 
 /** Keys hold address, protocol and port, each padded to four bytes. */
-function isTaken(key: Uint8Array, ports: readonly number[], serviceCidr: Ipv4Cidr): boolean {
-  const view = new DataView(key.buffer, key.byteOffset);
-  const [address, port] = [view.getUint32(0), view.getUint16(8)];
-  const isExternal = address !== 0 && !ipv4CidrContains(serviceCidr, address);
-  return isExternal && key[4] === protocolTcp && ports.includes(port);
+function isTaken(key: Uint8Array, ports: readonly number[], serviceCidr: Cidr): boolean {
+  const address = formatIpBytes(key.subarray(0, -8));
+  const isExternal = address !== anyAddress[serviceCidr.family] && !cidrHas(serviceCidr, address);
+  return isExternal && key.at(-8) === protocolTcp && ports.includes((key.at(-4)! << 8) | key.at(-3)!);
 }

@@ -20,7 +20,7 @@ function frontend(port: number, endpoints: readonly { port: number }[], protocol
   const slices = endpoints.map((each, index) =>
     slice("web", [hostname], [{ port: each.port, protocol }], { suffix: String(index) }),
   );
-  const planned = planService(of, slices, { nodeName: testNode, servedAddresses: new Set() });
+  const planned = planService(of, slices, { family: "IPv4" as const, nodeName: testNode, servedAddresses: new Set() });
   return planned.find((each) => each.address === "")!;
 }
 
@@ -87,7 +87,7 @@ describe("userspace dataplane", () => {
   let cleanUp: (() => void)[];
 
   beforeEach(() => {
-    dataplane = new UserspaceDataplane({ world, hostname });
+    dataplane = new UserspaceDataplane({ world, family: "IPv4", hostname });
     cleanUp = [];
   });
 

@@ -5,7 +5,7 @@
  * Open connections survive changes and the removal of their frontend. A frontend that stays keeps its listener.
  */
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
-import type { Cancel, World } from "../../../lib/base/index.ts";
+import { anyAddress, type Cancel, type IpFamily, type World } from "../../../lib/base/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
@@ -13,7 +13,8 @@ import { EndpointChooser } from "../rules/sessions.ts";
 
 export interface UserspaceOptions {
   readonly world: World;
-  /** Default: all. */
+  readonly family: IpFamily;
+  /** Default: all addresses of the family. */
   readonly hostname?: string;
 }
 
@@ -24,14 +25,19 @@ const udpIdleMs = 60_000;
 /** Per node port. Further clients' datagrams are dropped until a flow ends. */
 const udpFlowsMax = 4096;
 
+/** Bun's options for IPV6_V6ONLY, which its types lack: the dataplane of IPv4 has sockets of its own on the same ports. */
+const ownFamilyOnly = { IPv4: { tcp: {}, udp: {} }, IPv6: { tcp: { ipv6Only: true }, udp: { flags: 8 } } } as const;
+
 export class UserspaceDataplane implements Dataplane {
   readonly name = "userspace";
   readonly description =
     "Services through this process: only node ports work, not cluster IPs, and endpoints see this machine as their client; run as root on a kernel with nf_tables for all of it";
+  readonly family: IpFamily;
   readonly #options: UserspaceOptions;
   readonly #ports = new Map<string, NodePort>();
 
   constructor(options: UserspaceOptions) {
+    this.family = options.family;
     this.#options = options;
   }
 
@@ -122,9 +128,10 @@ class TcpNodePort implements NodePort {
 
   async open(): Promise<void> {
     this.#listener = Bun.listen<Side>({
-      hostname: this.#options.hostname ?? "0.0.0.0",
+      hostname: this.#options.hostname ?? anyAddress[this.#options.family],
       port: this.frontend.port,
       allowHalfOpen: true,
+      ...ownFamilyOnly[this.#options.family].tcp,
       socket: {
         ...passOn,
         open: (socket) => {
@@ -252,8 +259,9 @@ class UdpNodePort implements NodePort {
 
   async open(): Promise<void> {
     this.#socket = await Bun.udpSocket({
-      hostname: this.#options.hostname ?? "0.0.0.0",
+      hostname: this.#options.hostname ?? anyAddress[this.#options.family],
       port: this.frontend.port,
+      ...ownFamilyOnly[this.#options.family].udp,
       binaryType: "uint8array",
       socket: {
         data: (_socket, bytes, port, address) => this.#receive(bytes, address, port),
@@ -298,6 +306,7 @@ class UdpNodePort implements NodePort {
     this.#flows.set(client, "opening");
     try {
       const socket = await Bun.udpSocket({
+        hostname: anyAddress[this.#options.family],
         connect: { hostname: backend.address, port: backend.port },
         binaryType: "uint8array",
         socket: {

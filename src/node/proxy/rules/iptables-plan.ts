@@ -1,14 +1,15 @@
 /**
- * Service rules as text for iptables-restore. Pure. One chain for each frontend and audience, dispatched to from
+ * Service rules of one IP family as text for iptables-restore or ip6tables-restore. Pure. One chain for each frontend and audience, dispatched to from
  * KUBUN-SERVICES and KUBUN-NODEPORTS; one restore replaces all of our chains of both tables at once.
  */
-import { formatIpv4Cidr, type Ipv4Cidr } from "../../../lib/base/index.ts";
+import { type Cidr, formatCidr, hostCidr, type IpFamily, joinHostPort } from "../../../lib/base/index.ts";
 import { fnv1a32 } from "../../../api/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend, type Target } from "../plan.ts";
 
 export interface IptablesLayout {
-  readonly clusterCidr: Ipv4Cidr;
-  readonly serviceCidr: Ipv4Cidr;
+  readonly family: IpFamily;
+  readonly clusterCidr: Cidr;
+  readonly serviceCidr: Cidr;
   readonly markBit: number;
 }
 
@@ -29,6 +30,19 @@ export const iptablesHooks = {
 export type IptablesTable = keyof typeof iptablesHooks;
 
 export const chainPrefix = "KUBUN-";
+/**
+ * `guard`: see the nf_tables rules. `nodePorts`: the kernel sends no packet from ::1 to another device, so a connection
+ * would hang instead of being refused.
+ */
+const dialects = {
+  IPv4: {
+    unreachable: "icmp-port-unreachable",
+    loopback: "127.0.0.0/8",
+    guard: ["-A KUBUN-GUARD ! -i lo -d 127.0.0.0/8 -j DROP"],
+    nodePorts: "",
+  },
+  IPv6: { unreachable: "icmp6-port-unreachable", loopback: "::1/128", guard: [], nodePorts: " ! -d ::1/128" },
+} as const;
 const tables = ["mangle", "filter", "nat"] as const;
 
 /** `leftOver`: kubun's existing chains, by table. Chains that are no longer needed are deleted. */
@@ -38,7 +52,7 @@ export function restoreInput(
   leftOver: Readonly<Partial<Record<IptablesTable, readonly string[]>>> = {},
 ): string {
   const wanted: Record<IptablesTable, TableText> = {
-    mangle: guardTable(frontends),
+    mangle: guardTable(frontends, layout),
     filter: filterTable(frontends, layout),
     nat: natTable(frontends, layout),
   };
@@ -58,12 +72,12 @@ interface TableText {
   readonly rules: readonly string[];
 }
 
-function guardTable(frontends: readonly Frontend[]): TableText {
+function guardTable(frontends: readonly Frontend[], { family }: IptablesLayout): TableText {
   const restricted = frontends.filter(({ sourceRanges }) => sourceRanges !== undefined);
   return {
     chains: ["KUBUN-GUARD", ...restricted.map((frontend) => chainOf(frontend, "S"))],
     rules: [
-      "-A KUBUN-GUARD ! -i lo -d 127.0.0.0/8 -j DROP",
+      ...dialects[family].guard,
       ...restricted.flatMap((frontend) => {
         const chain = chainOf(frontend, "S");
         return [
@@ -78,27 +92,31 @@ function guardTable(frontends: readonly Frontend[]): TableText {
 
 function filterTable(frontends: readonly Frontend[], layout: IptablesLayout): TableText {
   const chain = "KUBUN-REFUSE";
-  const cluster = formatIpv4Cidr(layout.clusterCidr);
+  const { unreachable } = dialects[layout.family];
+  const cluster = formatCidr(layout.clusterCidr);
   const rules = [`-A ${chain} -m conntrack --ctstate RELATED,ESTABLISHED -j RETURN`];
   for (const frontend of frontends) {
     const outside = frontend.internalTarget === undefined ? "" : ` ! -s ${cluster}`;
     const local = frontend.internalTarget === undefined ? "" : " -m addrtype ! --src-type LOCAL";
     const { target } = frontend;
     if (target.type === "endpoints") continue;
-    for (const action of target.type === "drop" ? ["DROP"] : refusals(frontend)) {
-      rules.push(`-A ${chain}${outside}${local} ${match(frontend)} -j ${action}`);
-    }
+    const action =
+      target.type === "drop"
+        ? "DROP"
+        : `REJECT --reject-with ${frontend.protocol === "TCP" ? "tcp-reset" : unreachable}`;
+    rules.push(`-A ${chain}${outside}${local} ${match(frontend)} -j ${action}`);
   }
-  const stray = `-m addrtype ! --dst-type LOCAL -d ${formatIpv4Cidr(layout.serviceCidr)}`;
+  const stray = `-m addrtype ! --dst-type LOCAL -d ${formatCidr(layout.serviceCidr)}`;
   rules.push(`-A ${chain} -p tcp -m conntrack --ctstate NEW ${stray} -j REJECT --reject-with tcp-reset`);
-  rules.push(`-A ${chain} -m conntrack --ctstate NEW ${stray} -j REJECT --reject-with icmp-port-unreachable`);
+  rules.push(`-A ${chain} -m conntrack --ctstate NEW ${stray} -j REJECT --reject-with ${unreachable}`);
   return { chains: [chain], rules };
 }
 
 function natTable(frontends: readonly Frontend[], layout: IptablesLayout): TableText {
   const chains = ["KUBUN-SERVICES", "KUBUN-NODEPORTS", "KUBUN-POSTROUTING"];
   const mark = `0x${layout.markBit.toString(16)}/0x${layout.markBit.toString(16)}`;
-  const cluster = formatIpv4Cidr(layout.clusterCidr);
+  const cluster = formatCidr(layout.clusterCidr);
+  const { loopback, nodePorts } = dialects[layout.family];
   const dispatch: string[] = [];
   const rules: string[] = [];
   const local = new Set<string>();
@@ -119,12 +137,14 @@ function natTable(frontends: readonly Frontend[], layout: IptablesLayout): Table
       dispatch.push(`-A ${from} ${match(frontend)} -j ${chain}`);
     }
   }
-  dispatch.push("-A KUBUN-SERVICES -m addrtype --dst-type LOCAL -j KUBUN-NODEPORTS");
+  dispatch.push(`-A KUBUN-SERVICES${nodePorts} -m addrtype --dst-type LOCAL -j KUBUN-NODEPORTS`);
   const postrouting = [
     `-A KUBUN-POSTROUTING -m mark ! --mark ${mark} -j RETURN`,
-    "-A KUBUN-POSTROUTING -s 127.0.0.0/8 -j MASQUERADE",
-    ...[...local].map((address) => `-A KUBUN-POSTROUTING -s ${address}/32 -d ${address}/32 -j MASQUERADE`),
-    ...[...local].map((address) => `-A KUBUN-POSTROUTING -d ${address}/32 -j RETURN`),
+    `-A KUBUN-POSTROUTING -s ${loopback} -j MASQUERADE`,
+    ...[...local].map(
+      (address) => `-A KUBUN-POSTROUTING -s ${hostCidr(address)} -d ${hostCidr(address)} -j MASQUERADE`,
+    ),
+    ...[...local].map((address) => `-A KUBUN-POSTROUTING -d ${hostCidr(address)} -j RETURN`),
     `-A KUBUN-POSTROUTING -s ${cluster} -j RETURN`,
     "-A KUBUN-POSTROUTING -m addrtype --src-type LOCAL -j RETURN",
     "-A KUBUN-POSTROUTING -j MASQUERADE",
@@ -138,7 +158,7 @@ function endpointRules(chain: string, frontend: Frontend, target: Target, mark: 
   const { endpoints } = target;
   const rules = [`-A ${chain} -j MARK --set-xmark ${mark}`];
   const dnat = (backend: Backend): string =>
-    `-p ${protocol} -j DNAT --to-destination ${backend.address}:${backend.port}`;
+    `-p ${protocol} -j DNAT --to-destination ${joinHostPort(backend.address, backend.port)}`;
   const list = (backend: Backend): string => `${chain}-${hash(`${backend.address}:${backend.port}`)}`;
   if (frontend.affinitySeconds > 0) {
     for (const backend of endpoints) {
@@ -155,13 +175,9 @@ function endpointRules(chain: string, frontend: Frontend, target: Target, mark: 
   return rules;
 }
 
-function refusals(frontend: Frontend): string[] {
-  return [`REJECT --reject-with ${frontend.protocol === "TCP" ? "tcp-reset" : "icmp-port-unreachable"}`];
-}
-
 function match(frontend: Frontend): string {
   const protocol = frontend.protocol.toLowerCase();
-  const address = frontend.address === "" ? "-m addrtype --dst-type LOCAL" : `-d ${frontend.address}/32`;
+  const address = frontend.address === "" ? "-m addrtype --dst-type LOCAL" : `-d ${hostCidr(frontend.address)}`;
   return `${address} -p ${protocol} -m ${protocol} --dport ${frontend.port}`;
 }
 

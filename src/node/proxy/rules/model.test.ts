@@ -12,7 +12,7 @@ import { chainName, type SetElement } from "./nft-layout.ts";
 import { planService } from "../plan.ts";
 import { RuleTable } from "../rule-table.ts";
 
-const options = { nodeName: testNode, servedAddresses: new Set<string>() };
+const options = { family: "IPv4" as const, nodeName: testNode, servedAddresses: new Set<string>() };
 
 /** What nf_tables would hold. Like the kernel it refuses to remove what is not there and to add what is. */
 class Kernel {
@@ -96,12 +96,12 @@ test("incremental changes end where a fresh start would, and packets go where th
         const state = emptyState();
         for (const batch of batches) {
           for (const step of batch) apply(world, step, table);
-          const change = planChange(state, table.takeChanges());
+          const change = planChange("IPv4", state, table.takeChanges());
           for (const elements of change.remove.values()) kernel.remove(elements);
           for (const elements of change.add.values()) kernel.add(elements);
           commitChange(state, change);
           const fresh = new Kernel();
-          const replacement = planReplacement(table.frontends());
+          const replacement = planReplacement("IPv4", table.frontends());
           for (const elements of replacement.add.values()) fresh.add(elements);
           expect(new Map([...kernel.elements].toSorted())).toEqual(new Map([...fresh.elements].toSorted()));
           expect(state.hairpins).toEqual(new Map(replacement.hairpins));

@@ -1,4 +1,5 @@
 /** From changed frontends to changed set elements and chains of the nf_tables layout. Pure. */
+import type { IpFamily } from "../../../lib/base/index.ts";
 import type { Element } from "../../../lib/netlink/index.ts";
 import {
   chainName,
@@ -42,14 +43,16 @@ export function commitChange(state: SharedState, change: Pick<NftChange, "newCha
 }
 
 /** Each frontend appears at most once in `changes`. */
-export function planChange(state: SharedState, changes: readonly FrontendChange[]): NftChange {
+export function planChange(family: IpFamily, state: SharedState, changes: readonly FrontendChange[]): NftChange {
   const newChains = new Map<string, EndpointChain>();
   const hairpins = new Map<string, number>();
   const add: SetElement[] = [];
   const remove: SetElement[] = [];
   for (const { before, after } of changes) {
-    const old = new Map((before === undefined ? [] : elementsOf(before)).map((each) => [elementId(each), each]));
-    for (const element of after === undefined ? [] : elementsOf(after)) {
+    const old = new Map(
+      (before === undefined ? [] : elementsOf(family, before)).map((each) => [elementId(each), each]),
+    );
+    for (const element of after === undefined ? [] : elementsOf(family, after)) {
       const id = elementId(element);
       const present = old.get(id);
       if (present !== undefined && isSameData(present, element)) old.delete(id);
@@ -72,13 +75,13 @@ export function planChange(state: SharedState, changes: readonly FrontendChange[
 }
 
 /** As `planChange` from an empty state, without comparisons: the first replacement may have fifty thousand elements. */
-export function planReplacement(frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
+export function planReplacement(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
   const chains = new Map<string, EndpointChain>();
   const hairpins = new Map<string, number>();
   const add = new Map<SetName, SetElement[]>(Object.values(setNames).map((set) => [set, []]));
   for (const frontend of frontends) {
     for (const chain of chainsOf(frontend)) chains.set(chainName(chain), chain);
-    for (const element of elementsOf(frontend)) add.get(element.set)?.push(element);
+    for (const element of elementsOf(family, frontend)) add.get(element.set)?.push(element);
     countHairpins(hairpins, hairpins, frontend, 1);
   }
   for (const address of hairpins.keys()) add.get(setNames.hairpin)?.push(hairpinElement(address));

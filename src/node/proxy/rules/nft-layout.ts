@@ -1,5 +1,5 @@
 /**
- * The shape of the Service rules in nf_tables. Pure: builds batches.
+ * The shape of the Service rules in nf_tables. Each IP family has a table of its own. Pure: builds batches.
  *
  *   prerouting ─┐   daddr . proto . dport  ──@services──▶ goto n3 ── . random mod 3 ──@endpoints──▶ dnat
  *   output ─────┘   0.0.0.0 . proto . dport (own address) ──┘      (one chain for each number of endpoints)
@@ -8,22 +8,32 @@
  *   postrouting ── marked by the chain above: hairpin, loopback source, or outsider to another node ──▶ masquerade
  *
  * Two hash lookups find an endpoint, however many Services there are; a change touches only its own elements. Sets hold
- * node ports under the address 0.0.0.0. Traffic from inside the cluster first looks into `services-internal`, which has
+ * node ports under the address 0.0.0.0 or ::. Traffic from inside the cluster first looks into `services-internal`, which has
  * the few frontends whose internal target differs; their endpoints are numbered from `internalOffset` on.
  *
  * A commit may happen between the two lookups of a packet. Then the endpoint with its number may be gone, and the
  * second rule of the chain uses number 0, which exists as long as there is any endpoint. (Without it one connection in
  * a thousand failed while endpoints changed ten thousand times a second.)
  */
-import { formatIpv4, formatIpv4Cidr, ipv4Bytes, ipv4Cidr, ipv4Number, type Ipv4Cidr } from "../../../lib/base/index.ts";
+import {
+  addressBits,
+  anyAddress,
+  bytesOfIp,
+  type Cidr,
+  cidrOf,
+  formatCidr,
+  ipBytes,
+  type IpFamily,
+} from "../../../lib/base/index.ts";
 import { nft, NftBatch, type Element, type Expression } from "../../../lib/netlink/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend, type Protocol, type Target } from "../plan.ts";
 
 export interface Layout {
   readonly table: string;
+  readonly family: IpFamily;
   /** Pod CIDR of the cluster. */
-  readonly clusterCidr: Ipv4Cidr;
-  readonly serviceCidr: Ipv4Cidr;
+  readonly clusterCidr: Cidr;
+  readonly serviceCidr: Cidr;
   /** Bit of the packet mark of translated packets. No other program on this host may use it. */
   readonly markBit: number;
   /** Whether rules can look for sockets. Without that, programs lose ports to load balancers. */
@@ -61,7 +71,7 @@ const internalOffset = 1 << 20;
 /** Clients with session affinity that one node remembers. Further clients get a random endpoint each time. */
 const affineClientsMax = 1 << 18;
 const protocolNumbers: Readonly<Record<Protocol, number>> = { TCP: 6, UDP: 17, SCTP: 132 };
-const loopbackNetwork = { network: ipv4Number("127.0.0.0"), prefixLength: 8 };
+const loopback = { IPv4: cidrOf("127.0.0.0/8"), IPv6: cidrOf("::1/128") } as const;
 const rejectChain = "reject";
 const sourcesChain = "check-source";
 const priorities = { guard: -300, refuse: -110, destinationNat: -105, stray: 0, sourceNat: 99 } as const;
@@ -82,7 +92,7 @@ export function chainName(chain: EndpointChain): string {
 /** A new table without frontends. */
 export function beginTable(layout: Layout): NftBatch {
   const { table } = layout;
-  const batch = new NftBatch().addTable(table);
+  const batch = new NftBatch(layout.family).addTable(table);
   const service = ["address", "protocol", "port"] as const;
   batch.addSet(table, setNames.services, { key: service, data: "verdict" });
   batch.addSet(table, setNames.servicesInternal, { key: service, data: "verdict" });
@@ -99,6 +109,7 @@ export function beginTable(layout: Layout): NftBatch {
   batch.addSet(table, setNames.restricted, { key: service });
   batch.addSet(table, setNames.yielding, { key: service });
   batch.addSet(table, setNames.sources, { key: [...service, "address", "number"] });
+  if (layout.family === "IPv4") addLoopbackGuard(batch, layout);
   addSourceCheck(batch, layout);
   addRefusals(batch, layout);
   addDispatch(batch, layout);
@@ -107,22 +118,23 @@ export function beginTable(layout: Layout): NftBatch {
 }
 
 /** The set elements of this frontend only. Its chains (`chainsOf`) and hairpins are shared with other frontends. */
-export function elementsOf(frontend: Frontend): SetElement[] {
+export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
   const { target, internalTarget } = frontend;
   const outside = internalTarget !== undefined;
-  const elements = targetElements(frontend, target, {
+  const key = serviceKey(family, frontend);
+  const elements = targetElements(frontend, key, target, {
     internal: false,
     refused: outside ? "refusedOutside" : "refused",
   });
   if (internalTarget !== undefined) {
-    elements.push(...targetElements(frontend, internalTarget, { internal: true, refused: "refused" }));
+    elements.push(...targetElements(frontend, key, internalTarget, { internal: true, refused: "refused" }));
   }
-  if (frontend.yieldsToPrograms === true) elements.push({ set: setNames.yielding, key: serviceKey(frontend) });
-  if (frontend.sourceRanges !== undefined) elements.push(...sourceElements(frontend, frontend.sourceRanges));
+  if (frontend.yieldsToPrograms === true) elements.push({ set: setNames.yielding, key });
+  if (frontend.sourceRanges !== undefined) elements.push(...sourceElements(key, frontend.sourceRanges));
   if (frontend.affinitySeconds > 0) {
     const unique = new Map(endpointsOfFrontend(frontend).map((each) => [`${each.address}:${each.port}`, each]));
     for (const backend of unique.values()) {
-      elements.push({ set: setNames.affine, key: join(serviceKey(frontend), backendData(backend)) });
+      elements.push({ set: setNames.affine, key: join(key, backendData(backend)) });
     }
   }
   return elements;
@@ -130,7 +142,7 @@ export function elementsOf(frontend: Frontend): SetElement[] {
 
 /** One element for each endpoint on this node, shared by all its frontends. */
 export function hairpinElement(address: string): SetElement {
-  const bytes = ipv4Bytes(address);
+  const bytes = ipBytes(address);
   return { set: setNames.hairpin, key: join(bytes, bytes) };
 }
 
@@ -143,28 +155,42 @@ export function chainsOf(frontend: Frontend): EndpointChain[] {
   );
 }
 
+/**
+ * The first register of each value in a chain that chooses an endpoint. Keys are neighbouring values:
+ *
+ *   client . service . endpoint        (the number of the endpoint is replaced by its address and port)
+ *
+ * With IPv6 they occupy fifteen of the sixteen registers, and the last one is left for the mark.
+ */
+function registersOf(family: IpFamily) {
+  const address = nft.addressRegisters(family);
+  const client = nft.registers.first;
+  const service = client + address;
+  const endpoint = service + address + 2;
+  return { client, service, endpoint, endpointPort: endpoint + address, mark: nft.registers.last };
+}
+
 export function addEndpointChain(batch: NftBatch, layout: Layout, chain: EndpointChain): void {
   const name = chainName(chain);
-  const { table } = layout;
+  const { table, family } = layout;
+  const at = registersOf(family);
   const offset = chain.internal ? internalOffset : 0;
-  const loadService = [
-    chain.nodePort ? nft.immediate(8, new Uint8Array(4)) : nft.loadDestinationAddress(8),
-    nft.loadMeta("l4proto", 9),
-    nft.loadDestinationPort(10),
-  ];
+  const loadService = loadServiceKey(family, { into: at.service, nodePort: chain.nodePort });
   const numbers = [
-    nft.randomNumber({ into: 11, modulus: chain.count, offset }),
-    nft.immediate(11, nft.hostU32(offset)),
+    nft.randomNumber({ into: at.endpoint, modulus: chain.count, offset }),
+    nft.immediate(at.endpoint, nft.hostU32(offset)),
   ] as const;
-  const findEndpoint = nft.lookup({ set: setNames.endpoints, key: 8, into: 12 });
-  const mark = markExpressions(layout.markBit, 14);
-  const toEndpoint = nft.destinationNat({ address: 12, port: 13 });
+  const findEndpoint = nft.lookup({ set: setNames.endpoints, key: at.service, into: at.endpoint });
+  const toEndpoint = [
+    ...markExpressions(layout.markBit, at.mark),
+    nft.destinationNat(family, { address: at.endpoint, port: at.endpointPort }),
+  ];
   batch.addChain(table, name);
-  if (chain.affinitySeconds > 0) addAffinity(batch, layout, chain, { loadService, number: numbers[0], findEndpoint });
-  // With affinity, these rules serve clients that cannot be remembered.
-  for (const number of numbers) {
-    batch.addRule(table, name, [...loadService, number, findEndpoint, ...mark, toEndpoint]);
+  if (chain.affinitySeconds > 0) {
+    addAffinity(batch, layout, chain, { loadService, choose: [numbers[0], findEndpoint], toEndpoint });
   }
+  // With affinity, these rules serve clients that cannot be remembered.
+  for (const number of numbers) batch.addRule(table, name, [...loadService, number, findEndpoint, ...toEndpoint]);
 }
 
 /**
@@ -174,52 +200,31 @@ export function addEndpointChain(batch: NftBatch, layout: Layout, chain: Endpoin
  */
 function addAffinity(
   batch: NftBatch,
-  layout: Layout,
+  { table, family }: Layout,
   chain: EndpointChain,
-  parts: {
-    readonly loadService: readonly Expression[];
-    readonly number: Expression;
-    readonly findEndpoint: Expression;
-  },
+  { loadService, choose, toEndpoint }: Readonly<Record<"loadService" | "choose" | "toEndpoint", readonly Expression[]>>,
 ): void {
-  const { table } = layout;
   const name = chainName(chain);
-  const mark = markExpressions(layout.markBit, 14);
+  const at = registersOf(family);
   const timeoutMs = chain.affinitySeconds * 1000;
-  const loadClient = [
-    nft.loadSourceAddress(16),
-    chain.nodePort ? nft.immediate(17, new Uint8Array(4)) : nft.loadDestinationAddress(17),
-    nft.loadMeta("l4proto", 18),
-    nft.loadDestinationPort(19),
-  ];
-  const change = (operation: "update" | "delete", data: number) =>
-    nft.changeSet({ set: setNames.affinity, operation, key: 16, data, timeoutMs });
+  const loadClient = [nft.loadAddress(family, "source", at.client), ...loadService];
+  const change = (operation: "update" | "delete") =>
+    nft.changeSet({ set: setNames.affinity, operation, key: at.client, data: at.endpoint, timeoutMs });
   batch.addRule(table, name, [
-    ...parts.loadService,
     ...loadClient,
-    nft.lookup({ set: setNames.affinity, key: 16, into: 11 }),
-    nft.lookup({ set: setNames.affine, key: 8 }),
-    change("update", 11),
-    ...mark,
-    nft.destinationNat({ address: 11, port: 12 }),
+    nft.lookup({ set: setNames.affinity, key: at.client, into: at.endpoint }),
+    nft.lookup({ set: setNames.affine, key: at.service }),
+    change("update"),
+    ...toEndpoint,
   ]);
-  batch.addRule(table, name, [
-    ...parts.loadService,
-    ...loadClient,
-    parts.number,
-    parts.findEndpoint,
-    // An update keeps the data of an existing element, so an element for a removed endpoint must be deleted first.
-    change("delete", 12),
-    change("update", 12),
-    ...mark,
-    nft.destinationNat({ address: 12, port: 13 }),
-  ]);
+  // An update keeps the data of an existing element, so an element for a removed endpoint must be deleted first.
+  batch.addRule(table, name, [...loadClient, ...choose, change("delete"), change("update"), ...toEndpoint]);
 }
 
-function leaveToPrograms(batch: NftBatch, { table, seesSockets }: Layout, chain: string): void {
+function leaveToPrograms(batch: NftBatch, { table, family, seesSockets }: Layout, chain: string): void {
   if (seesSockets !== true) return;
   batch.addRule(table, chain, [
-    ...loadServiceKey,
+    ...loadServiceKey(family),
     nft.lookup({ set: setNames.yielding, key: 8 }),
     nft.requireSocket(8),
     nft.verdict({ type: "accept" }),
@@ -227,14 +232,15 @@ function leaveToPrograms(batch: NftBatch, { table, seesSockets }: Layout, chain:
 }
 
 /** One lookup for each length that a prefix can have. Only new connections to restricted frontends come here. */
-function addSourceCheck(batch: NftBatch, { table }: Layout): void {
+function addSourceCheck(batch: NftBatch, { table, family }: Layout): void {
+  const source = 8 + nft.addressRegisters(family) + 2;
   batch.addChain(table, sourcesChain);
-  for (let prefixLength = 0; prefixLength <= 32; prefixLength++) {
+  for (let prefixLength = 0; prefixLength <= addressBits[family]; prefixLength++) {
     batch.addRule(table, sourcesChain, [
-      ...loadServiceKey,
-      nft.loadSourceAddress(11),
-      nft.truncateAddress(11, prefixLength),
-      nft.immediate(12, nft.hostU32(prefixLength)),
+      ...loadServiceKey(family),
+      nft.loadAddress(family, "source", source),
+      nft.truncateAddress(family, source, prefixLength),
+      nft.immediate(source + nft.addressRegisters(family), nft.hostU32(prefixLength)),
       nft.lookup({ set: setNames.sources, key: 8 }),
       nft.verdict({ type: "return" }),
     ]);
@@ -242,25 +248,26 @@ function addSourceCheck(batch: NftBatch, { table }: Layout): void {
   batch.addRule(table, sourcesChain, [nft.verdict({ type: "drop" })]);
 }
 
+/** route_localnet makes node ports work on 127.0.0.1, but it would also let neighbours reach this machine's loopback. */
+function addLoopbackGuard(batch: NftBatch, { table }: Layout): void {
+  batch.addChain(table, "guard", { type: "filter", hook: "prerouting", priority: priorities.guard });
+  batch.addRule(table, "guard", [
+    nft.loadMeta("iif", 8),
+    nft.compare(8, "!=", nft.hostU32(1)),
+    ...nft.inNetwork("destination", "==", loopback.IPv4),
+    nft.verdict({ type: "drop" }),
+  ]);
+}
+
 function addRefusals(batch: NftBatch, layout: Layout): void {
-  const { table } = layout;
+  const { table, family } = layout;
   batch.addChain(table, rejectChain);
   batch.addRule(table, rejectChain, [
     nft.loadMeta("l4proto", 8),
     nft.compare(8, "==", Uint8Array.of(protocolNumbers.TCP)),
     nft.rejectWithReset(),
   ]);
-  batch.addRule(table, rejectChain, [nft.rejectPortUnreachable()]);
-
-  // route_localnet makes node ports work on 127.0.0.1, but it would also let neighbours reach this machine's loopback.
-  batch.addChain(table, "guard", { type: "filter", hook: "prerouting", priority: priorities.guard });
-  batch.addRule(table, "guard", [
-    nft.loadMeta("iif", 8),
-    nft.compare(8, "!=", nft.hostU32(1)),
-    nft.loadDestinationAddress(8),
-    ...nft.inNetwork(8, "==", loopbackNetwork),
-    nft.verdict({ type: "drop" }),
-  ]);
+  batch.addRule(table, rejectChain, [nft.rejectPortUnreachable(family)]);
 
   for (const hook of ["prerouting", "output"] as const) {
     const chain = `refuse-${hook}`;
@@ -269,7 +276,7 @@ function addRefusals(batch: NftBatch, layout: Layout): void {
     if (hook === "prerouting") {
       leaveToPrograms(batch, layout, chain);
       batch.addRule(table, chain, [
-        ...loadServiceKey,
+        ...loadServiceKey(family),
         nft.lookup({ set: setNames.restricted, key: 8 }),
         nft.verdict({ type: "jump", chain: sourcesChain }),
       ]);
@@ -286,8 +293,7 @@ function addRefusals(batch: NftBatch, layout: Layout): void {
     batch.addChain(table, chain, { type: "filter", hook, priority: priorities.stray });
     batch.addRule(table, chain, [
       ...nft.connectionIs("state", nft.ctState.new, 8),
-      nft.loadDestinationAddress(8),
-      ...nft.inNetwork(8, "==", layout.serviceCidr),
+      ...nft.inNetwork("destination", "==", layout.serviceCidr),
       ...nft.isLocalAddress("destination", "!=", 8),
       nft.verdict({ type: "goto", chain: rejectChain }),
     ]);
@@ -306,7 +312,8 @@ function addDispatch(batch: NftBatch, layout: Layout): void {
 }
 
 function addPostrouting(batch: NftBatch, layout: Layout): void {
-  const { table } = layout;
+  const { table, family } = layout;
+  const second = 8 + nft.addressRegisters(family);
   const chain = "postrouting";
   batch.addChain(table, chain, { type: "nat", hook: "postrouting", priority: priorities.sourceNat });
   const marked = [
@@ -317,27 +324,21 @@ function addPostrouting(batch: NftBatch, layout: Layout): void {
   // Without this, a pod that reaches itself would answer directly, and the answer would bypass the translation.
   batch.addRule(table, chain, [
     ...marked,
-    nft.loadSourceAddress(8),
-    nft.loadDestinationAddress(9),
+    nft.loadAddress(family, "source", 8),
+    nft.loadAddress(family, "destination", second),
     nft.lookup({ set: setNames.hairpin, key: 8 }),
     nft.masquerade(),
   ]);
   // An endpoint on another machine cannot answer to 127.0.0.1.
-  batch.addRule(table, chain, [
-    ...marked,
-    nft.loadSourceAddress(8),
-    ...nft.inNetwork(8, "==", loopbackNetwork),
-    nft.masquerade(),
-  ]);
+  batch.addRule(table, chain, [...marked, ...nft.inNetwork("source", "==", loopback[family]), nft.masquerade()]);
   // The answer to an outside client must pass this node when the endpoint is on another one. Pods of this node see the
   // client's own address.
   batch.addRule(table, chain, [
     ...marked,
-    nft.loadSourceAddress(8),
-    ...nft.inNetwork(8, "!=", layout.clusterCidr),
+    ...nft.inNetwork("source", "!=", layout.clusterCidr),
     ...nft.isLocalAddress("source", "!=", 8),
-    nft.loadDestinationAddress(8),
-    nft.loadDestinationAddress(9),
+    nft.loadAddress(family, "destination", 8),
+    nft.loadAddress(family, "destination", second),
     nft.lookup({ set: setNames.hairpin, key: 8, inverted: true }),
     nft.masquerade(),
   ]);
@@ -350,26 +351,32 @@ function addLookups(
   chain: string,
   options: { readonly set: SetName; readonly when?: readonly Expression[] },
 ): void {
-  const rest = [
-    nft.loadMeta("l4proto", 9),
-    nft.loadDestinationPort(10),
-    nft.lookup({ set: options.set, key: 8, into: nft.registers.verdict }),
-  ];
-  const when = options.when ?? [];
-  batch.addRule(layout.table, chain, [...when, nft.loadDestinationAddress(8), ...rest]);
-  batch.addRule(layout.table, chain, [
+  const { table, family } = layout;
+  const { set, when = [] } = options;
+  const lookup = nft.lookup({ set, key: 8, into: nft.registers.verdict });
+  batch.addRule(table, chain, [...when, ...loadServiceKey(family), lookup]);
+  batch.addRule(table, chain, [
     ...when,
     ...nft.isLocalAddress("destination", "==", 8),
-    nft.immediate(8, new Uint8Array(4)),
-    ...rest,
+    // The kernel sends no packet from ::1 to another device, so a connection would hang instead of being refused.
+    ...(family === "IPv6" ? nft.inNetwork("destination", "!=", loopback.IPv6) : []),
+    ...loadServiceKey(family, { nodePort: true }),
+    lookup,
   ]);
 }
 
-function fromCluster(layout: Layout, how: "==" | "!="): Expression[] {
-  return [nft.loadSourceAddress(8), ...nft.inNetwork(8, how, layout.clusterCidr)];
-}
+const fromCluster = (layout: Layout, how: "==" | "!="): Expression[] =>
+  nft.inNetwork("source", how, layout.clusterCidr);
 
-const loadServiceKey = [nft.loadDestinationAddress(8), nft.loadMeta("l4proto", 9), nft.loadDestinationPort(10)];
+/** Address, protocol and port. */
+function loadServiceKey(family: IpFamily, { into = 8, nodePort = false } = {}): Expression[] {
+  const protocol = into + nft.addressRegisters(family);
+  return [
+    nodePort ? nft.immediate(into, ipBytes(anyAddress[family])) : nft.loadAddress(family, "destination", into),
+    nft.loadMeta("l4proto", protocol),
+    nft.loadDestinationPort(protocol + 1),
+  ];
+}
 
 const established = (scratch: number): Expression[] =>
   nft.connectionIs("state", nft.ctState.established | nft.ctState.related, scratch);
@@ -382,24 +389,23 @@ function markExpressions(bit: number, scratch: number): Expression[] {
   ];
 }
 
-function sourceElements(frontend: Frontend, ranges: readonly string[]): SetElement[] {
-  const key = serviceKey(frontend);
-  const networks = new Map(ranges.map(ipv4Cidr).map((cidr) => [formatIpv4Cidr(cidr), cidr]));
+function sourceElements(key: Uint8Array, ranges: readonly string[]): SetElement[] {
+  const networks = new Map(ranges.map(cidrOf).map((cidr) => [formatCidr(cidr), cidr]));
   return [
     { set: setNames.restricted, key },
-    ...[...networks.values()].map(({ network, prefixLength }) => ({
+    ...[...networks.values()].map((network) => ({
       set: setNames.sources,
-      key: join(key, join(ipv4Bytes(formatIpv4(network)), nft.hostU32(prefixLength))),
+      key: join(key, join(bytesOfIp(network), nft.hostU32(network.prefixLength))),
     })),
   ];
 }
 
 function targetElements(
   frontend: Frontend,
+  key: Uint8Array,
   target: Target,
   where: { readonly internal: boolean; readonly refused: "refused" | "refusedOutside" },
 ): SetElement[] {
-  const key = serviceKey(frontend);
   if (target.type === "drop") return [{ set: setNames[where.refused], key, data: { type: "drop" } }];
   if (target.type === "reject") {
     return [{ set: setNames[where.refused], key, data: { type: "goto", chain: rejectChain } }];
@@ -429,22 +435,13 @@ function endpointChain(
   };
 }
 
-function serviceKey(frontend: Frontend): Uint8Array {
-  const key = new Uint8Array(12);
-  if (frontend.address !== "") key.set(ipv4Bytes(frontend.address));
-  key[4] = protocolNumbers[frontend.protocol];
-  key[8] = frontend.port >> 8;
-  key[9] = frontend.port & 255;
-  return key;
+function serviceKey(family: IpFamily, { address, protocol, port }: Frontend): Uint8Array {
+  const rest = Uint8Array.of(protocolNumbers[protocol], 0, 0, 0, port >> 8, port & 255, 0, 0);
+  return join(ipBytes(address || anyAddress[family]), rest);
 }
 
-function backendData(backend: Backend): Uint8Array {
-  const data = new Uint8Array(8);
-  data.set(ipv4Bytes(backend.address));
-  data[4] = backend.port >> 8;
-  data[5] = backend.port & 255;
-  return data;
-}
+const backendData = ({ address, port }: Backend): Uint8Array =>
+  join(ipBytes(address), Uint8Array.of(port >> 8, port & 255, 0, 0));
 
 function join(a: Uint8Array, b: Uint8Array): Uint8Array {
   const joined = new Uint8Array(a.length + b.length);

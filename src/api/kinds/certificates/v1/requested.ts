@@ -1,6 +1,6 @@
 /** Reads the names for which a certificate request (PKCS#10, RFC 2986) wants a certificate. */
 import { pemBlocks } from "./pem.ts";
-import { formatIp } from "../../../../lib/base/index.ts";
+import { formatIpBytes } from "../../../../lib/base/index.ts";
 import { children, latin1, readElements, type Element } from "./der.ts";
 
 export interface RequestedCertificate {
@@ -34,7 +34,7 @@ export function readRequest(der: Uint8Array): RequestedCertificate | undefined {
     commonName: names.filter(({ id }) => id === commonNameId).at(-1)?.text ?? "",
     organizations: names.filter(({ id }) => id === organizationId).map(({ text }) => text),
     dnsNames: textsOf(dnsTag),
-    ipAddresses: alternative.filter(({ tag }) => tag === ipTag).map(({ content }) => ipText(content)),
+    ipAddresses: alternative.filter(({ tag }) => tag === ipTag).map(({ content }) => formatIpBytes(content)),
     hasOtherNames: alternative.some(({ tag }) => tag !== dnsTag && tag !== ipTag),
     publicKey: key.bytes.toBase64(),
   };
@@ -93,8 +93,4 @@ function textOf({ tag, content }: Element): string {
     );
   }
   return text;
-}
-
-function ipText(bytes: Uint8Array): string {
-  return formatIp({ family: bytes.length === 4 ? "IPv4" : "IPv6", value: BigInt(`0x0${bytes.toHex()}`) });
 }

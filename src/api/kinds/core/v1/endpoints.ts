@@ -1,4 +1,4 @@
-import { isIp } from "../../../../lib/base/index.ts";
+import { isIp, joinHostPort } from "../../../../lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import {
   validateDns1123Label,
@@ -37,14 +37,12 @@ function endpointsText(object: Endpoints): string {
   const all = (object.subsets ?? []).flatMap(({ addresses = [], ports = [] }) =>
     ports.length === 0
       ? addresses.map(({ ip }) => ip)
-      : ports.flatMap(({ port }) => addresses.map(({ ip }) => hostPort(ip, port))),
+      : ports.flatMap(({ port }) => addresses.map(({ ip }) => joinHostPort(ip, port))),
   );
   if (all.length === 0) return "<none>";
   const shown = all.slice(0, shownMax).join(",");
   return all.length > shownMax ? `${shown} + ${all.length - shownMax} more...` : shown;
 }
-
-const hostPort = (ip: string, port: number): string => (ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`);
 
 function validate(object: Endpoints): FieldError[] {
   return (object.subsets ?? []).flatMap((subset, index) => {

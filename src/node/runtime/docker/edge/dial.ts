@@ -1,7 +1,8 @@
 /** TCP connections from inside another network namespace. Edge. */
 import type { Socket } from "bun";
 import { inNetworkNamespace } from "../../../../lib/linux/edge/index.ts";
-import { type ByteStream, RuntimeError } from "../../types.ts";
+import { dialLoopback } from "../../dial-loopback.ts";
+import type { ByteStream } from "../../types.ts";
 
 interface Connection {
   reader?: ReadableStreamDefaultController<Uint8Array>;
@@ -15,30 +16,26 @@ interface Connection {
  */
 export async function dialIn(networkNamespace: string, port: number): Promise<ByteStream> {
   const connection: Connection = { isEnded: false, wakeWriter: () => undefined };
-  const connecting = inNetworkNamespace(networkNamespace, () =>
-    Bun.connect({
-      hostname: "127.0.0.1",
-      port,
-      allowHalfOpen: true,
-      socket: {
-        data(socket, chunk) {
-          connection.reader?.enqueue(chunk.slice());
-          if ((connection.reader?.desiredSize ?? 0) <= 0) socket.pause();
+  const connected = await dialLoopback(port, (hostname) =>
+    inNetworkNamespace(networkNamespace, () =>
+      Bun.connect({
+        hostname,
+        port,
+        allowHalfOpen: true,
+        socket: {
+          data(socket, chunk) {
+            connection.reader?.enqueue(chunk.slice());
+            if ((connection.reader?.desiredSize ?? 0) <= 0) socket.pause();
+          },
+          drain: () => connection.wakeWriter(),
+          end: () => end(connection),
+          error: () => end(connection),
+          close: () => end(connection),
         },
-        drain: () => connection.wakeWriter(),
-        end: () => end(connection),
-        error: () => end(connection),
-        close: () => end(connection),
-      },
-    }),
+      }),
+    ),
   );
-  try {
-    return streamOf(await connecting, connection);
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    const why = code === "ECONNREFUSED" ? "connection refused" : message;
-    throw new RuntimeError("NotRunning", `dial tcp4 127.0.0.1:${port}: connect: ${why}`, error);
-  }
+  return streamOf(connected, connection);
 }
 
 function end(connection: Connection): void {

@@ -1,8 +1,11 @@
+import { canonicalIp } from "../../../../../lib/base/index.ts";
 import type { Service, ServiceSpec } from "../../../../types/core.v1.ts";
 import { isExternallyAccessible } from "./kinds.ts";
 
 /** Three hours. */
 const clientAffinitySeconds = 10800;
+
+const canonical = (address: string): string => canonicalIp(address) ?? address;
 
 export function defaultService(service: Service): void {
   const spec = (service.spec ??= {} as ServiceSpec);
@@ -11,6 +14,9 @@ export function defaultService(service: Service): void {
   if (spec.sessionAffinity === "ClientIP" && spec.sessionAffinityConfig?.clientIP?.timeoutSeconds === undefined) {
     spec.sessionAffinityConfig = { clientIP: { timeoutSeconds: clientAffinitySeconds } };
   }
+  // An IPv6 address has many spellings, and its IPAddress object has one name.
+  if (spec.clusterIP) spec.clusterIP = canonical(spec.clusterIP);
+  if (spec.clusterIPs) spec.clusterIPs = spec.clusterIPs.map(canonical);
   spec.type ||= "ClusterIP";
   for (const port of spec.ports ?? []) {
     port.protocol ||= "TCP";

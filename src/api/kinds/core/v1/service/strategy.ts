@@ -18,7 +18,18 @@ export function prepareServiceForUpdate(next: Service, old: Service): void {
   if (!next.spec || !old.spec) return;
   alignClusterIps(next.spec, old.spec);
   keepAllocated(next, old, next.spec, old.spec);
+  releaseSecondFamily(next.spec, old.spec);
   dropForeignFields(next, old, next.spec, old.spec);
+}
+
+/** The policy `SingleStack` alone is enough to give up the second address. */
+function releaseSecondFamily(next: ServiceSpec, old: ServiceSpec): void {
+  if (next.ipFamilyPolicy !== "SingleStack") return;
+  for (const field of ["clusterIPs", "ipFamilies"] as const) {
+    const values = next[field];
+    if (values?.length === 2 && values.join() === old[field]?.join())
+      Object.assign(next, { [field]: values.slice(0, 1) });
+  }
 }
 
 /** `clusterIP` equals the first of `clusterIPs`. If a client changes only one of the two, the other follows. */

@@ -115,7 +115,7 @@ function compareLists({ before, after, path, noun, policy }: Comparison): FieldE
   }
   if (before.length > 0 && after.length > 0 && before[0] !== after[0]) errors.push(changed(0));
   if (released && after.length === 1 && policy !== "SingleStack") {
-    const detail = `must be set to 'SingleStack' when releasing the secondary ${noun}`;
+    const detail = `must be 'SingleStack' to release the secondary ${noun === "clusterIP" ? "cluster IP" : "IP family"}`;
     errors.push(invalidValue("spec.ipFamilyPolicy", policy ?? null, detail));
   }
   return errors;

@@ -1,7 +1,7 @@
 /** TCP connections from inside a sandbox. Edge file. */
 import type { Socket } from "bun";
 import { inNetworkNamespace } from "../../../../../lib/linux/edge/index.ts";
-import { RuntimeError } from "../../../types.ts";
+import { dialLoopback } from "../../../dial-loopback.ts";
 import type { Connection } from "../connection.ts";
 import { streams } from "../../protocol.ts";
 
@@ -17,12 +17,11 @@ export async function serveDial(connection: Connection, pause: number, port: num
       if (offset < bytes.byteLength) await new Promise<void>((resolve) => (drained = resolve));
     }
   };
-  let ours: Socket<undefined> | undefined;
-  try {
-    // For a numeric address Bun creates the socket at once, and so in the sandbox's network.
-    ours = await inNetworkNamespace(pause, () =>
+  // For a numeric address Bun creates the socket at once, and so in the sandbox's network.
+  const socket = await dialLoopback(port, (hostname) =>
+    inNetworkNamespace(pause, () =>
       Bun.connect({
-        hostname: "127.0.0.1",
+        hostname,
         port,
         allowHalfOpen: true,
         socket: {
@@ -43,13 +42,8 @@ export async function serveDial(connection: Connection, pause: number, port: num
           },
         },
       }),
-    );
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    const text = code === "ECONNREFUSED" ? "connection refused" : message;
-    throw new RuntimeError("NotRunning", `dial tcp4 127.0.0.1:${port}: connect: ${text}`, error);
-  }
-  const socket = ours;
+    ),
+  );
   connection.sendMessage({ type: "ok" });
   connection.handle({
     data: (stream, bytes) => {

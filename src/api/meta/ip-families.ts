@@ -1,0 +1,30 @@
+/** The IP families of Services and nodes (KEP-563). */
+import { canonicalIp, type Cidr, familyOf, type IpFamily } from "../../lib/base/index.ts";
+import type { Node, Service } from "../types/core.v1.ts";
+
+/** The first one is the Service's primary family. */
+export function familiesOf({ spec }: Service): readonly IpFamily[] {
+  const { clusterIPs = [], ipFamilies: named = [] } = spec ?? {};
+  // Earlier versions stored any `ipFamilies` beside one IPv4 address.
+  if (clusterIPs.length > 0 && clusterIPs[0] !== "None") return clusterIPs.map(familyOf);
+  return named.length > 0 ? (named as IpFamily[]) : [familyOf(spec?.clusterIP ?? "")];
+}
+
+/** The first address of this type and family, in its canonical form. */
+export function nodeAddressOf(
+  { status }: Node,
+  type: "InternalIP" | "ExternalIP",
+  family: IpFamily,
+): string | undefined {
+  const found = status?.addresses?.find((each) => each.type === type && familyOf(each.address) === family);
+  return found && canonicalIp(found.address);
+}
+
+/**
+ * The prefix length of each node's part of the cluster's pod range: /24 or /64, as upstream has them. An IPv6 range that
+ * is no larger than that is cut into 256 parts.
+ */
+export function nodePrefixLength({ family, prefixLength }: Cidr): number {
+  if (family === "IPv4") return Math.max(24, prefixLength);
+  return prefixLength < 64 ? 64 : prefixLength + 8;
+}

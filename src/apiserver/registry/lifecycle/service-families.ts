@@ -1,0 +1,45 @@
+/** Which IP families a Service gets, from what it asks for and what the cluster has (KEP-563). Pure. */
+import { familyOf, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
+import { type FieldError, invalidValue } from "../../../api/index.ts";
+import type { ServiceSpec } from "../../../api/types/core.v1.ts";
+
+export type FamilyChoice =
+  { readonly ipFamilies: IpFamily[]; readonly ipFamilyPolicy: string } | { readonly errors: readonly FieldError[] };
+
+const policyPath = "spec.ipFamilyPolicy";
+
+/** `spec` is valid, and of a type with cluster IPs. `configured`: the families of the cluster, the primary one first. */
+export function chooseFamilies(spec: ServiceSpec, configured: readonly IpFamily[]): FamilyChoice {
+  // Its endpoints are given by hand, and may be of any family.
+  const isUnbound = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
+  const policy = spec.ipFamilyPolicy ?? (isUnbound ? "RequireDualStack" : "SingleStack");
+  const available = isUnbound
+    ? [...configured, ...ipFamilies.filter((family) => !configured.includes(family))]
+    : configured;
+  const named = (spec.ipFamilies ?? []) as IpFamily[];
+  const addresses = (spec.clusterIPs ?? []).filter((address) => address !== "None");
+  const errors: FieldError[] = [];
+  const needsTwo = (what: string) =>
+    invalidValue(
+      policyPath,
+      policy,
+      `must be 'RequireDualStack' or 'PreferDualStack' when multiple ${what} are specified`,
+    );
+  if (policy === "SingleStack" && addresses.length === 2) errors.push(needsTwo("cluster IPs"));
+  if (policy === "SingleStack" && named.length === 2) errors.push(needsTwo("IP families"));
+  if (policy === "RequireDualStack" && available.length < 2) {
+    errors.push(invalidValue(policyPath, policy, "this cluster is not configured for dual-stack services"));
+  }
+  const asked = [...named, ...addresses.slice(named.length).map(familyOf)];
+  for (const [index, family] of asked.entries()) {
+    if (available.includes(family)) continue;
+    errors.push(
+      index < named.length
+        ? invalidValue(`spec.ipFamilies[${index}]`, family, "not configured on this cluster")
+        : invalidValue(`spec.clusterIPs[${index}]`, addresses, `${family} is not configured on this cluster`),
+    );
+  }
+  if (errors.length > 0) return { errors };
+  const ordered = [...new Set([...asked, ...available])];
+  return { ipFamilies: policy === "SingleStack" ? ordered.slice(0, 1) : ordered, ipFamilyPolicy: policy };
+}

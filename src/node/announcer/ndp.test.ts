@@ -1,0 +1,33 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { decodeNdp, encodeNdp } from "./ndp.ts";
+import { announcement, answerTo, question } from "./packets.ts";
+
+const [own, other] = [Uint8Array.of(2, 0, 0, 0, 0, 1), Uint8Array.of(2, 0, 0, 0, 0, 2)];
+const address = "2001:db8::12:3456";
+
+test("a question goes to the group of the address, and its answer names the machine that has it", () => {
+  const asked = encodeNdp(question(address, other), "fe80::2");
+  expect(asked.to.toHex()).toBe("3333ff123456");
+  const heard = decodeNdp(asked.bytes)!;
+  expect(heard).toMatchObject({
+    operation: "request",
+    sender: { address: "fe80::2", hardwareAddress: other },
+    target: { address },
+  });
+  for (const packet of [answerTo(heard, own), announcement(address, own)]) {
+    const claim = { operation: "reply", sender: { address, hardwareAddress: own } };
+    expect(decodeNdp(encodeNdp(packet, "fe80::1").bytes)).toMatchObject(claim);
+  }
+});
+
+test("routed packets are ignored, and no options make the reader fail", () => {
+  const { bytes } = encodeNdp(announcement(address, own), "fe80::1");
+  expect(decodeNdp(bytes.with(7, 254))).toBeUndefined();
+  fc.assert(
+    fc.property(fc.uint8Array(), (options) => {
+      const packet = decodeNdp(Uint8Array.of(...bytes.subarray(0, 64), ...options));
+      expect(packet?.sender.hardwareAddress.length ?? 6).toBe(6);
+    }),
+  );
+});

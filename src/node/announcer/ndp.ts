@@ -1,0 +1,88 @@
+/** Neighbour solicitations and advertisements of IPv6 over Ethernet (RFC 4861), with their IPv6 header. Pure. */
+import { anyAddress, formatIpBytes, ipBytes } from "../../lib/base/index.ts";
+import type { NeighbourPacket } from "./packets.ts";
+
+export const etherTypeIpv6 = 0x86dd;
+
+const icmpv6 = 58;
+/** A packet that has passed a router has less, and is ignored. */
+const hopLimit = 255;
+const types = { solicitation: 135, advertisement: 136 } as const;
+const flags = { solicited: 0x40, override: 0x20 } as const;
+/** Options with the hardware address of the sender of a solicitation, and of the target of an advertisement. */
+const options = { solicitation: 1, advertisement: 2 } as const;
+const allNodes = "ff02::1";
+const at = { nextHeader: 6, hopLimit: 7, source: 8, type: 40, checksum: 42, target: 48, options: 64 } as const;
+
+/** The bytes by which the kernel can pick these packets out of all IPv6 traffic. */
+export const ndpFilter = [
+  { offset: at.nextHeader, values: [icmpv6] },
+  { offset: at.type, values: [types.solicitation, types.advertisement] },
+] as const;
+
+/** The multicast group in which neighbours ask for an address. */
+export function solicitedNodeGroup(address: string): string {
+  const group = ipBytes("ff02::1:ff00:0");
+  group.set(ipBytes(address).subarray(13), 13);
+  return formatIpBytes(group);
+}
+
+/** RFC 2464 §7. */
+const hardwareAddressOf = (group: string): Uint8Array => Uint8Array.of(0x33, 0x33, ...ipBytes(group).subarray(12));
+
+/**
+ * Returns the packet, and the hardware address for it unless the caller knows a better one. `own`: an address of the
+ * device. A solicitation without a source would tell a machine that is starting that its address is a duplicate.
+ */
+export function encodeNdp(
+  { operation, sender, target }: NeighbourPacket,
+  own: string,
+): { readonly bytes: Uint8Array; readonly to: Uint8Array } {
+  const isQuestion = operation === "request" && sender.address !== target.address;
+  const isSolicited = operation === "reply" && target.address !== anyAddress.IPv6;
+  const kind = isQuestion ? "solicitation" : "advertisement";
+  // Only the answer to a multicast solicitation must name its hardware address.
+  const group = isQuestion ? solicitedNodeGroup(target.address) : allNodes;
+  const bytes = Uint8Array.of(
+    ...[0x60, 0, 0, 0, 0, 32, icmpv6, hopLimit],
+    ...[...ipBytes(isQuestion ? own : sender.address), ...ipBytes(isSolicited ? target.address : group)],
+    ...[types[kind], 0, 0, 0, isQuestion ? 0 : flags.override | (isSolicited ? flags.solicited : 0), 0, 0, 0],
+    ...ipBytes(isQuestion ? target.address : sender.address),
+    ...[options[kind], 1, ...sender.hardwareAddress],
+  );
+  new DataView(bytes.buffer).setUint16(at.checksum, checksum(bytes));
+  return { bytes, to: hardwareAddressOf(group) };
+}
+
+/** Undefined for other protocols, for packets that are cut off or were routed, and for advertisements without a hardware address. */
+export function decodeNdp(bytes: Uint8Array): NeighbourPacket | undefined {
+  if (bytes.length < at.options || bytes[at.nextHeader] !== icmpv6 || bytes[at.hopLimit] !== hopLimit) return undefined;
+  const addressFrom = (offset: number): string => formatIpBytes(bytes.subarray(offset, offset + 16));
+  const target = { hardwareAddress: new Uint8Array(6), address: addressFrom(at.target) };
+  if (bytes[at.type] === types.solicitation) {
+    const hardwareAddress = findOption(bytes, options.solicitation) ?? hardwareAddressOf(allNodes);
+    return { operation: "request", sender: { hardwareAddress, address: addressFrom(at.source) }, target };
+  }
+  const hardwareAddress = bytes[at.type] === types.advertisement ? findOption(bytes, options.advertisement) : undefined;
+  return hardwareAddress && { operation: "reply", sender: { hardwareAddress, address: target.address }, target };
+}
+
+/** Options have their length in units of eight bytes. */
+function findOption(bytes: Uint8Array, type: number): Uint8Array | undefined {
+  for (
+    let start: number = at.options;
+    start + 8 <= bytes.length && bytes[start + 1] !== 0;
+    start += 8 * bytes[start + 1]!
+  ) {
+    if (bytes[start] === type) return bytes.slice(start + 2, start + 8);
+  }
+  return undefined;
+}
+
+/** Over both addresses, the length, the protocol and the message (RFC 8200 §8.1). */
+function checksum(bytes: Uint8Array): number {
+  let sum = bytes.length - at.type + icmpv6;
+  for (let index: number = at.source; index < bytes.length; index += 2) sum += (bytes[index]! << 8) | bytes[index + 1]!;
+  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
+  return ~sum & 0xffff;
+}

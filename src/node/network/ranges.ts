@@ -1,0 +1,15 @@
+/** The addresses that follow from the pod CIDR of a node. Pure. */
+import { addressAt, type Cidr, ipBytes } from "../../lib/base/index.ts";
+
+/** The pods' gateway: the first address after the network's own. Never assigned to a pod. */
+export const gatewayOf = (podCidr: Cidr): string => addressAt(podCidr, 1);
+
+/**
+ * Four bytes that tell the addresses of one range apart, and also the ranges of one cluster: for names of devices and for
+ * MAC addresses. An IPv4 address is its own digest.
+ */
+export function digestOf(address: string): Uint8Array {
+  const digest = new Uint8Array(4);
+  for (const [index, byte] of ipBytes(address).entries()) digest[index % 4]! ^= byte;
+  return digest;
+}
