@@ -50,7 +50,7 @@ async function downloadTools(files: readonly string[]): Promise<void> {
   const isNamed = (name: string): boolean => source.includes(`"${name}"`);
   const missing = (name: string) => (error: Error) =>
     console.log(`${name} is not to be had: ${error.message.split("\n")[0]}`);
-  const tools = ["registry", "etcd", "etcdctl", "faketime"] as const satisfies readonly ToolName[];
+  const tools = ["registry", "etcd", "etcdctl", "faketime", "containerd"] as const satisfies readonly ToolName[];
   for (const tool of ["kubectl", "busybox", ...tools.filter(isNamed)] as const) {
     await ensureTool(tool).catch(missing(tool));
   }

@@ -24,6 +24,7 @@ const tools = {
   busybox: { packages: ["busybox-static"], binary: "bin/busybox" },
   go: { packages: ["golang-1.26-go", "golang-1.26-src"], suite: "sid", binary: "usr/lib/go-1.26/bin/go" },
   faketime: { packages: ["libfaketime"], binary: `usr/lib/${debianArchitecture}/faketime/libfaketimeMT.so.1` },
+  containerd: { packages: ["containerd", "runc"], binary: "usr/bin/containerd" },
   crun: { packages: ["crun"], binary: "usr/bin/crun" },
 } as const satisfies Record<string, Tool>;
 

@@ -17,12 +17,17 @@ const password = "open sesame";
 
 describe.skipIf(why !== undefined)("registry", () => {
   const folder = testFolder();
+  const registries = join(folder, "registries.yaml");
+  const mirror = `
+mirrors: { example.com: { endpoint: ["127.0.0.1:5002"], rewrite: { "^": tools/ } } }
+configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} } } }`;
   let cluster: Cluster;
   let open: Registry;
   let locked: Registry;
 
   beforeAll(async () => {
-    cluster = new Cluster();
+    writeFileSync(registries, mirror);
+    cluster = new Cluster(["--private-registry", registries, "--disable-default-registry-endpoint", "true"]);
     open = await startRegistry({ port: 5000, folder: join(folder, "open") });
     locked = await startRegistry({ port: 5001, folder: join(folder, "locked"), htpasswd: true });
     await cluster.start();
@@ -67,6 +72,20 @@ describe.skipIf(why !== undefined)("registry", () => {
     expect(await finished("by-digest")).toBe("pulled and run\n");
     expect(await cluster.must(["describe", "pod", "by-tag"])).toContain("Successfully pulled image");
   }, 60_000);
+
+  test("a pod waits for a mirror that is down, and starts when it is back", async () => {
+    await cluster.must(["create", "-f", "-"], { stdin: pod("mirrored", "example.com/busybox:1") });
+    await eventually("the pod says why it waits", async () => {
+      const waiting = await cluster.must(["get", "pod", "mirrored", "-o", "jsonpath={..waiting.message}"]);
+      return /mirror 127.0.0.1:5002: .*connection refused/.test(waiting);
+    });
+    const back = await startRegistry({ port: 5002, folder: join(folder, "locked"), htpasswd: true });
+    try {
+      expect(await finished("mirrored")).toBe("pulled and run\n");
+    } finally {
+      await back.stop();
+    }
+  }, 90_000);
 
   test("a tag that does not exist gives an error", async () => {
     await cluster.must(["create", "-f", "-"], { stdin: pod("no-tag", "127.0.0.1:5000/tools/busybox:2") });

@@ -76,7 +76,7 @@ describe("settings", () => {
     [{ podCidr: "10.42.0.0" }, "is not a range such as"],
     [{ podCidr: "10.42.0.0/40" }, "from 8 to 30"],
     [{ nodePortRange: "9-1" }, "the first port is above the last"],
-    [{ runtime: "podman" }, "use one of embedded, docker, simulated"],
+    [{ runtime: "podman" }, "use one of embedded, cri, docker, simulated"],
     [{ disable: "kublet" }, "use one of kubelet"],
     [{ logLevel: "loud" }, "use one of debug"],
     [{ evictionHard: "disk<5%" }, '--eviction-hard: "disk<5%" has no known signal'],

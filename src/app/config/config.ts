@@ -72,6 +72,14 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   // Mistakes are reported before anything is started.
   readAccessConfig(values);
   readRegistries(values);
+  if (values.registriesFile !== undefined && (values.runtime === "cri" || values.runtime === "docker")) {
+    throw new ConfigError(
+      `--private-registry is for the embedded runtime; configure mirrors in the other runtime itself`,
+    );
+  }
+  if (values.criSocket !== undefined && values.runtime !== "cri") {
+    throw new ConfigError("--container-runtime-endpoint is of no use without --runtime cri");
+  }
   if (values.admissionConfigFile !== undefined) readAdmissionConfig(values.admissionConfigFile);
   return {
     ...values,

@@ -91,9 +91,14 @@ const node = {
   },
   runtime: {
     flag: "--runtime <name>",
-    description: "embedded, docker or simulated",
+    description: "embedded, cri, docker or simulated",
     default: "embedded",
-    ...read.choice("embedded", "docker", "simulated"),
+    ...read.choice("embedded", "cri", "docker", "simulated"),
+  },
+  criSocket: {
+    flag: "--container-runtime-endpoint <socket>",
+    description: "socket of --runtime cri (default: containerd's)",
+    read: read.unixSocket,
   },
   registriesFile: {
     flag: "--private-registry <file>",

@@ -141,6 +141,13 @@ export function nextTimeOrNone(schedule: string, afterMs: number): number | unde
   }
 }
 
+/** The path of `unix:///path` or `/path`. */
+export const unixSocket: Read<string> = (value, flag) => {
+  const path = value.replace(/^unix:\/\//, "");
+  if (path.startsWith("/")) return path;
+  throw new ConfigError(`${flag} ${JSON.stringify(value)} is not a socket such as unix:///run/crio/crio.sock`);
+};
+
 /** The content of the file. */
 export const file: Read<string> = (path, flag) => {
   try {

@@ -117,6 +117,9 @@ async function destroyContainers(runtime: RuntimeName, paths: DataPaths): Promis
   if (runtime === "embedded") {
     const { destroyEmbeddedRuntime } = await import("../../node/runtime/edge/index.ts");
     await destroyEmbeddedRuntime(paths.runtime);
+  } else if (runtime === "cri") {
+    const { destroyCriRuntime } = await import("../../node/runtime/edge/index.ts");
+    await destroyCriRuntime(createSystemWorld({ level: "error" }), paths.runtime);
   } else if (runtime === "docker") {
     const { destroyDockerRuntime } = await import("../../node/runtime/edge/index.ts");
     await destroyDockerRuntime(paths.runtime);

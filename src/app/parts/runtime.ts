@@ -38,6 +38,12 @@ export async function createNodeRuntime(options: NodeRuntimeOptions): Promise<No
     const { createDockerRuntime } = await import("../../node/runtime/edge/index.ts");
     return started({ runtime: createDockerRuntime(common), network });
   }
+  if (config.runtime === "cri") {
+    const { createCriRuntime } = await import("../../node/runtime/edge/index.ts");
+    const socketPath = config.criSocket ?? "/run/containerd/containerd.sock";
+    const runtime = createCriRuntime({ ...common, socketPath, agentCommand: agentCommand(), ...config.containerLogs });
+    return started({ runtime, network });
+  }
   const { createEmbeddedRuntime } = await import("../../node/runtime/edge/index.ts");
   const runtime = createEmbeddedRuntime({
     ...common,

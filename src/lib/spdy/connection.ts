@@ -23,6 +23,8 @@ export interface SpdyOptions {
   readonly role: "server" | "client";
   /** The peer has opened a stream. */
   readonly onStream: (stream: SpdyStream) => void;
+  /** Go's servers finish their streams with a reset. Then readers get the rest and the end, and no error. */
+  readonly endsWithReset?: boolean;
 }
 
 export class SpdyConnection {
@@ -129,6 +131,7 @@ export class SpdyConnection {
         if (frame.fin) stream?.receiveEnd();
         return;
       case "reset":
+        if (this.#options.endsWithReset) stream?.receiveEnd();
         return stream?.fail(new Error("stream reset by the peer"));
       case "settings":
         if (frame.initialWindow !== undefined) this.windows.setInitial(frame.initialWindow);

@@ -159,6 +159,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
     async start() {
       await parts.readHostInfo();
       const onRuntimeChange = (sandboxId: string) => {
+        if (sandboxId === "") void nodeAgent.refresh();
         runtimeCache.invalidate();
         workers.get(runtimeCache.uidOfSandbox(sandboxId))?.wake();
       };
@@ -243,7 +244,10 @@ function createParts(options: KubeletOptions) {
   const { facts, nodeFacts } = createFacts(
     options,
     () => hostInfo!,
-    () => ({ pressure: eviction.conditions, notReady: isShuttingDown() ? "node is shutting down" : undefined }),
+    () => ({
+      pressure: eviction.conditions,
+      notReady: isShuttingDown() ? "node is shutting down" : runtime.problem?.(),
+    }),
   );
 
   const recorder = createEventRecorder({ world, client, component: "kubelet", host: nodeName });

@@ -6,13 +6,17 @@ export async function runShim(argv: readonly string[]): Promise<void> {
   await run(argv);
 }
 
-/** `agent init unpack …`: extracts one image layer. */
+/** `agent init unpack …`: extracts one image layer. `agent init cni …`: the CNI plugin for CRI runtimes. */
 export async function runInit(argv: readonly string[]): Promise<void> {
   const [what, ...rest] = argv;
   switch (what) {
     case "unpack": {
       const { runUnpack } = await import("./images/edge/unpack.ts");
       return runUnpack(rest);
+    }
+    case "cni": {
+      const { runCniPlugin } = await import("./cri/edge/cni-plugin.ts");
+      return runCniPlugin(rest);
     }
     default:
       throw new Error(`init: unknown command ${JSON.stringify(what)}`);

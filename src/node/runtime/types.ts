@@ -1,6 +1,6 @@
 /**
  * The interface between the kubelet and a container runtime: the part of CRI that kubun uses. Implementations:
- * embedded, Docker, simulated. One contract suite (`test/conformance/runtime`) runs on all of them.
+ * embedded, CRI, Docker, simulated. One contract suite (`test/conformance/runtime`) runs on all of them.
  *
  * Every mutating call is idempotent, because the kubelet may repeat it after a crash. For unknown ids, calls that stop
  * or remove succeed, and all others reject with RuntimeError `NotFound`.
@@ -19,6 +19,8 @@ export interface Runtime {
   /** Stops watching; containers keep running. */
   close(): Promise<void>;
   version(): Promise<RuntimeVersion>;
+  /** Why a runtime with a daemon cannot run pods now. `onChange` tells of changes, with an empty id. */
+  problem?(): string | undefined;
 
   /** Makes namespaces and network. Resolves with the sandbox id once its IP is known (`listSandboxes` shows it). */
   runSandbox(config: SandboxConfig): Promise<string>;
@@ -169,6 +171,8 @@ export interface SandboxConfig {
   /** False: user 0 of the containers is an ordinary user of the host. Runtimes without that reject it with `Unsupported`. */
   readonly hostUsers: boolean;
   readonly shareProcessNamespace: boolean;
+  /** CRI allows privileged containers only in sandboxes that say so. */
+  readonly hasPrivilegedContainer?: boolean;
   /** Path below the cgroup root, e.g. `kubepods/burstable/pod<uid>`. */
   readonly cgroupParent: string;
   /** Limits of all containers together, set on `cgroupParent`. Absent: none. */
@@ -342,6 +346,8 @@ export interface ExecOptions {
   readonly command: readonly string[];
   readonly tty: boolean;
   readonly stdin: boolean;
+  /** For commands without input or terminal: the caller waits only so long, and needs no output before the exit. */
+  readonly timeoutMs?: number;
 }
 
 /** A process with its streams. With a TTY everything comes on stdout. */
@@ -353,7 +359,7 @@ export interface ProcessSession {
   readonly stdout: ReadableStream<Uint8Array>;
   readonly stderr: ReadableStream<Uint8Array>;
   resize(size: { readonly columns: number; readonly rows: number }): void;
-  /** Resolves with the exit code (128 + signal). */
+  /** Resolves with the exit code (128 + signal). With CRI it rejects if the command could not start. */
   readonly exited: Promise<number>;
   /** Closes the session. The process of an exec is killed; the main process of an attach goes on. */
   close(): void;

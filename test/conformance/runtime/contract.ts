@@ -3,7 +3,7 @@
  * only pretend to run processes leave out the second half.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type ContainerConfig,
@@ -15,7 +15,7 @@ import {
   RuntimeError,
   type SandboxConfig,
 } from "../../../src/node/runtime/index.ts";
-import { checkPodFeatures } from "./pod-features.ts";
+import { type Check, checkPodFeatures } from "./pod-features.ts";
 
 export interface RuntimeHarness {
   readonly runtime: Runtime;
@@ -31,7 +31,7 @@ export interface RuntimeHarness {
 let sandboxCount = 0;
 
 export function sandboxConfig(harness: RuntimeHarness, change: Partial<SandboxConfig> = {}): SandboxConfig {
-  const podUid = `uid-${++sandboxCount}`;
+  const podUid = `uid-${process.pid}-${++sandboxCount}`;
   return {
     podNamespace: "default",
     podName: `pod-${sandboxCount}`,
@@ -159,11 +159,22 @@ export interface ContractOptions {
   readonly processes: boolean;
   /** Why the runtime cannot run here. */
   readonly obstacle?: string | undefined;
+  /** Titles of checks that the runtime is known to fail. They are not run. */
+  readonly gaps?: readonly string[];
+  /** For this runtime only. */
+  readonly moreChecks?: (check: Check) => void;
+}
+
+/** A line of the file that KUBUN_CONTRACT_REPORT names. `scripts/runtime-table.ts` makes the table of the docs from it. */
+export interface ContractOutcome {
+  readonly runtime: string;
+  readonly title: string;
+  readonly isSupported: boolean;
 }
 
 export function runtimeContract(
   name: string,
-  { processes, obstacle }: ContractOptions,
+  { processes, obstacle, gaps = [], moreChecks }: ContractOptions,
   createHarness: () => Promise<RuntimeHarness>,
 ): void {
   describe(`runtime contract: ${name}`, () => {
@@ -183,7 +194,9 @@ export function runtimeContract(
       test.skipIf(obstacle !== undefined || (kind === "real" && !processes))(title, async () => {
         const context = new Context(harness!);
         try {
-          await body(context);
+          if (gaps.includes(title)) context.lacks();
+          else await body(context);
+          await report(context, title);
         } finally {
           await context.dispose();
         }
@@ -263,7 +276,7 @@ export function runtimeContract(
       async (context) => {
         const { harness, runtime } = context;
         const made = await context.sandbox({ isFenced: true }).catch((error: unknown) => error);
-        if (made instanceof RuntimeError) return expect(made.type).toBe("Unsupported");
+        if (made instanceof RuntimeError) return context.lacks(made);
         const { id } = made as { readonly id: string };
         const start = async (attempt: number) => {
           const containerId = await runtime.createContainer(id, containerConfig(harness, "main", { attempt }));
@@ -464,7 +477,9 @@ export function runtimeContract(
       for (let index = 0; index < 16; index++) await counter.writeStdin(new Uint8Array(256 * 1024));
       counter.closeStdin();
       expect((await result).stdout.trim()).toBe(String(16 * 256 * 1024));
-      const missing = await rejection(runtime.exec(containerId, { command: ["nosuch"], tty: false, stdin: false }));
+      const missing = await rejection(
+        runtime.exec(containerId, { command: ["nosuch"], tty: false, stdin: false }).then(({ exited }) => exited),
+      );
       expect(missing).toMatchObject({ type: "StartFailed", message: expect.stringContaining("nosuch") });
     });
 
@@ -520,6 +535,22 @@ export function runtimeContract(
       const look = await runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
       expect((await finish(look)).exitCode).toBe(0);
       expect((await containerStatus(runtime, containerId)).state).toBe("running");
+    });
+
+    check("exec with a time limit, as of a probe: output, and no process is left", "real", async ({ runtime, run }) => {
+      const { containerId } = await run();
+      const exec = (script: string, timeoutMs = 60_000) =>
+        runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false, timeoutMs });
+      expect(await finish(await exec("echo a; echo b >&2; exit 2"))).toEqual({
+        stdout: "a\n",
+        stderr: "b\n",
+        exitCode: 2,
+      });
+      const hanging = await exec("touch /tmp/began; exec sleep 4712", 100);
+      const look = (script: string) => exec(script).then(finish);
+      await Promise.race([look("until [ -e /tmp/began ]; do sleep 0.02; done"), hanging.exited.catch(() => undefined)]);
+      hanging.close();
+      expect((await look("while ps | grep -q 'sleep 471[2]'; do sleep 0.02; done")).exitCode).toBe(0);
     });
 
     check("exec in a container that has exited is NotRunning", "real", async ({ runtime, run }) => {
@@ -634,6 +665,7 @@ export function runtimeContract(
     });
 
     checkPodFeatures(check);
+    moreChecks?.(check);
 
     check("after a restart: the living are adopted, the dead are known", "real", async ({ harness, run }) => {
       if (!harness.restart) return;
@@ -653,6 +685,14 @@ export function runtimeContract(
       await again.close();
     });
   });
+}
+
+async function report({ runtime, isSupported }: Context, title: string): Promise<void> {
+  const path = process.env.KUBUN_CONTRACT_REPORT;
+  if (path === undefined) return;
+  const { runtimeName, runtimeVersion } = await runtime.version();
+  const name = runtime.name === "embedded" ? runtime.name : `${runtimeName} ${/\d+\.\d+/.exec(runtimeVersion)?.[0]}`;
+  appendFileSync(path, `${JSON.stringify({ runtime: name, title, isSupported } satisfies ContractOutcome)}\n`);
 }
 
 /** Reads the log until its text satisfies the condition. */
@@ -682,12 +722,19 @@ async function retry<T>(attempt: () => Promise<T>, withinMs = 10_000): Promise<T
 export class Context {
   readonly harness: RuntimeHarness;
   readonly runtime: Runtime;
+  isSupported = true;
   readonly #sandboxes = new Map<string, SandboxConfig>();
 
   constructor(harness: RuntimeHarness) {
     this.harness = harness;
     this.runtime = harness.runtime;
   }
+
+  /** The runtime does not have the feature of this check. `refusal`: what it has answered to its use. */
+  readonly lacks = (refusal?: RuntimeError): void => {
+    if (refusal) expect(refusal.type).toBe("Unsupported");
+    this.isSupported = false;
+  };
 
   readonly config = (id: string): SandboxConfig => this.#sandboxes.get(id)!;
 

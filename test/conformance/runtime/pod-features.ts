@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { CgroupResources, Runtime } from "../../../src/node/runtime/index.ts";
 import { collectLog, containerStatus, type Context, finish, followUntil, rejection, untilExited } from "./contract.ts";
 
-type Check = (title: string, kind: "any" | "real", body: (context: Context) => Promise<void>) => void;
+export type Check = (title: string, kind: "any" | "real", body: (context: Context) => Promise<void>) => void;
 
 const mebibyte = 2 ** 20;
 const limits = (milliCpu: number, mebibytes: number): CgroupResources => ({
@@ -42,7 +42,7 @@ export function checkPodFeatures(check: Check): void {
 
   check("the memory limit of a sandbox holds for a container without one", "real", async (context) => {
     const { runtime, run, sandbox } = context;
-    if (!(await runtime.version()).podCgroups) return;
+    if (!(await runtime.version()).podCgroups) return context.lacks();
     const { id } = await sandbox({ resources: limits(0, 16) });
     const { containerId } = await run({ command: ["dd", "if=/dev/zero", "of=/dev/null", "bs=64M", "count=1"] }, id);
     expect((await untilExited(runtime, containerId)).exitCode).toBe(137);
@@ -69,7 +69,7 @@ export function checkPodFeatures(check: Check): void {
     const mount = (subPath: string, containerPath: string) => ({ image: harness.image, subPath, containerPath });
     const imageMounts = [mount("", "/all"), mount("bin", "/opt/tools"), mount("../etc/passwd", "/users")];
     if (!(await runtime.version()).imageMounts) {
-      return expect((await rejection(run({ imageMounts }))).type).toBe("Unsupported");
+      return context.lacks(await rejection(run({ imageMounts })));
     }
     const script =
       "/opt/tools/busybox echo runs; cmp /users /all/etc/passwd && echo same; touch /all/x || echo refused";
@@ -79,8 +79,9 @@ export function checkPodFeatures(check: Check): void {
     expect((await rejection(run({ imageMounts: [mount("absent", "/all")] }))).type).toBe("CreateFailed");
   });
 
-  check("a recursive read-only mount protects the mounts below it", "real", async ({ harness, runtime, output }) => {
-    if (!(await runtime.version()).recursiveReadOnlyMounts) return;
+  check("a recursive read-only mount protects the mounts below it", "real", async (context) => {
+    const { harness, runtime, output } = context;
+    if (!(await runtime.version()).recursiveReadOnlyMounts) return context.lacks();
     const hostPath = join(harness.directory, "recursive");
     mkdirSync(join(hostPath, "below"), { recursive: true });
     await Bun.$`mount -t tmpfs none ${hostPath}/below`;
@@ -99,7 +100,7 @@ export function checkPodFeatures(check: Check): void {
 
   check("strict groups leave out those of the image, and the status names the user", "real", async (context) => {
     const { runtime, run } = context;
-    if (!(await runtime.version()).supplementalGroupsPolicy) return;
+    if (!(await runtime.version()).supplementalGroupsPolicy) return context.lacks();
     const security = { runAsUser: 1000, runAsGroup: 1000, supplementalGroups: [3000], hasStrictGroups: true };
     const { containerId } = await run({ command: ["id", "-G"], security });
     expect(await collectLog(runtime.readLog(containerId, { follow: true }))).toBe("1000 3000\n");

@@ -82,6 +82,7 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     hostIpc: spec.hostIPC ?? false,
     hostUsers: spec.hostUsers ?? true,
     shareProcessNamespace: spec.shareProcessNamespace ?? false,
+    hasPrivilegedContainer: containers.some(({ securityContext }) => securityContext?.privileged === true),
     cgroupParent: cgroupParentOf(pod),
     resources: podCgroupOf(pod),
     pidsLimit,

@@ -67,7 +67,7 @@ async function runExec(
   command: readonly string[],
   { containerId, timeoutMs }: HandlerTarget,
 ): Promise<HandlerOutcome> {
-  const session = await runtime.exec(containerId, { command, tty: false, stdin: false });
+  const session = await runtime.exec(containerId, { command, tty: false, stdin: false, timeoutMs });
   const late = Promise.withResolvers<"late">();
   const cancel = world.clock.after(timeoutMs, () => late.resolve("late"));
   try {

@@ -8,3 +8,4 @@ export {
 } from "../embedded/edge/agent/embedded-runtime.ts";
 export type { EmbeddedImages } from "../images/edge/service.ts";
 export { byteStreamOf } from "../streams/edge/byte-stream.ts";
+export { createCriRuntime, destroyCriRuntime } from "../cri/edge/cri-runtime.ts";

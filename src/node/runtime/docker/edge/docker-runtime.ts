@@ -45,9 +45,9 @@ import {
   sandboxOptions,
 } from "../create-options.ts";
 import { connectDocker, ensurePauseImage, ignoring, messageOf, statusCodeOf } from "./daemon.ts";
-import { dialIn } from "./dial.ts";
+import { dialIn } from "../../streams/edge/dial.ts";
 import { createDockerImages } from "./images.ts";
-import { DockerUsage } from "./usage.ts";
+import { ProcessUsage } from "../../usage/edge/process-usage.ts";
 import type { SandboxUsage } from "../../usage/types.ts";
 import { attachTo, execIn, readLogOf } from "./processes.ts";
 import { containerStatusOf, type DockerRecord, isRunning, isSandbox, sandboxStatusOf } from "../records.ts";
@@ -73,7 +73,7 @@ class DockerRuntime implements Runtime {
   readonly #containers: DockerContainers;
   /** By sandbox. */
   readonly #ips = new Map<string, readonly string[]>();
-  readonly #usage: DockerUsage;
+  readonly #usage: ProcessUsage;
   #client: Promise<Docker> | undefined;
   #daemon: DaemonFacts = { hasCgroupPaths: false };
   /** Where the daemon keeps images, if it runs on this machine. */
@@ -88,7 +88,7 @@ class DockerRuntime implements Runtime {
     const docker = () => this.#docker();
     this.#containers = new DockerContainers(options.world, docker, this.#owner);
     this.images = createDockerImages(docker);
-    this.#usage = new DockerUsage(options.world.clock, options.network);
+    this.#usage = new ProcessUsage(options.world.clock, options.network);
   }
 
   start(): Promise<void> {
@@ -272,7 +272,10 @@ class DockerRuntime implements Runtime {
 
   async usage(): Promise<readonly SandboxUsage[]> {
     const records = this.#containers.all().filter(isRunning);
-    return this.#usage.read(records);
+    return this.#usage.read(
+      records.filter(isSandbox).map(({ id }) => id),
+      records.map(({ id, pid, labels: own }) => ({ id, pid, sandboxId: own[labels.sandbox] })),
+    );
   }
 
   async #start(): Promise<void> {

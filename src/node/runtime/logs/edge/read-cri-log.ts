@@ -64,6 +64,8 @@ function* follower(
     // The log was rotated, perhaps more than once. The successor of the open file is next.
     const successor = log ? findSuccessor(path, log) : path;
     if (successor === undefined || !existsSync(successor)) return;
+    // A CRI runtime writes to the renamed file until it has opened the new one.
+    if (log) yield { log, records: log.read() };
     const next = new OpenLog(successor);
     log?.close();
     log = next;

@@ -5,13 +5,14 @@
  * serialised, so that the kubelet may repeat any of them.
  */
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { basename, dirname, isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import { type Cancel, KeyedLock, repeat, Semaphore, type World } from "../../../../../lib/base/index.ts";
 import { measureDiskUsage } from "../../../../../lib/linux/edge/index.ts";
 import type { PodNetwork } from "../../../../network/index.ts";
 import { readNodeStats } from "../../../edge/node-stats.ts";
+import { logFilesOf, measureLog } from "../../../logs/edge/log-files.ts";
 import { readCriLog } from "../../../logs/edge/read-cri-log.ts";
 import { type EmbeddedImages, EmbeddedImageService } from "../../../images/edge/service.ts";
 import type { Registries } from "../../../images/registries.ts";
@@ -364,13 +365,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   async containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace> {
     const { sandbox, entry } = this.#container(containerId);
     const layer = await measureDiskUsage(join(containerPath(this.#paths, containerId), "upper"), options);
-    const logs = { bytes: 0, inodes: 0 };
-    for (const path of logFiles(sandbox, entry)) {
-      const { bytes, inodes } = await measureDiskUsage(path, options);
-      logs.bytes += bytes;
-      logs.inodes += inodes;
-    }
-    return { layer, logs };
+    return { layer, logs: await measureLog(logFiles(sandbox, entry), options) };
   }
 
   async exec(containerId: string, options: ExecOptions): Promise<ProcessSession> {
@@ -572,12 +567,7 @@ const logPath = (sandbox: Sandbox, { record }: ContainerEntry): string =>
 
 /** The container's log and the rotated files of it. */
 function logFiles(sandbox: Sandbox, entry: ContainerEntry): readonly string[] {
-  if (!entry.record.config.logPath) return [];
-  const path = logPath(sandbox, entry);
-  const directory = dirname(path);
-  const names = existsSync(directory) ? readdirSync(directory) : [];
-  const isOwn = (name: string) => name === basename(path) || name.startsWith(`${basename(path)}.`);
-  return names.filter(isOwn).map((name) => join(directory, name));
+  return entry.record.config.logPath ? logFilesOf(logPath(sandbox, entry)) : [];
 }
 
 function containerStatus({ record, state }: ContainerEntry): ContainerStatus {

@@ -4,8 +4,9 @@
  * Writing never fails: while the disk is full, lines are dropped and counted. The next line that fits is preceded by one
  * that tells how many are missing.
  */
-import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, renameSync, writeSync } from "node:fs";
+import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
+import { shiftLogFiles } from "../../../logs/edge/log-files.ts";
 import { encodeLogRecord, encodeLogRecords, type LogSpan } from "../../../logs/cri-log-format.ts";
 
 export interface LogWriterOptions {
@@ -95,8 +96,7 @@ export class LogWriter {
 
   #rotate(fd: number): void {
     const { path, filesMax } = this.#options;
-    for (let index = filesMax - 2; index >= 1; index--) renameIfExists(`${path}.${index}`, `${path}.${index + 1}`);
-    if (filesMax > 1) renameIfExists(path, `${path}.1`);
+    if (filesMax > 1) shiftLogFiles(path, filesMax);
     else ftruncateSync(fd);
     this.#fd = undefined;
     closeSync(fd);
@@ -111,13 +111,5 @@ function writeWhole(fd: number, bytes: Uint8Array, size: number): void {
   } catch (error) {
     ftruncateSync(fd, size);
     throw error;
-  }
-}
-
-function renameIfExists(from: string, to: string): void {
-  try {
-    renameSync(from, to);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
 }

@@ -1,14 +1,18 @@
-/** What Docker's containers use, from their control groups. Docker's own statistics take a second for each container. */
+/** What the containers of a daemon use, from the control groups of their processes. Daemons tell less, and later. */
 import { readFileSync } from "node:fs";
 import type { Clock } from "../../../../lib/base/index.ts";
 import type { PodNetwork } from "../../../network/index.ts";
 import { detectCgroups } from "../../embedded/edge/cgroup.ts";
-import { type MeasuredSandbox, UsageReader } from "../../usage/edge/usage-reader.ts";
-import type { SandboxUsage } from "../../usage/types.ts";
-import { labels } from "../create-options.ts";
-import { type DockerRecord, isSandbox } from "../records.ts";
+import { type MeasuredSandbox, UsageReader } from "./usage-reader.ts";
+import type { SandboxUsage } from "../types.ts";
 
-export class DockerUsage {
+export interface RunningContainer {
+  readonly id: string;
+  readonly sandboxId: string | undefined;
+  readonly pid: number;
+}
+
+export class ProcessUsage {
   readonly #clock: Clock;
   readonly #network: PodNetwork;
   #reader: UsageReader | undefined;
@@ -18,13 +22,12 @@ export class DockerUsage {
     this.#network = network;
   }
 
-  /** `records`: running containers, those of sandboxes included. */
-  async read(records: readonly DockerRecord[]): Promise<readonly SandboxUsage[]> {
+  async read(sandboxIds: readonly string[], running: readonly RunningContainer[]): Promise<readonly SandboxUsage[]> {
     const layout = detectCgroups();
     if (layout === undefined) return [];
     this.#reader ??= new UsageReader(layout, () => this.#clock.now());
-    const sandboxes = records.filter(isSandbox).map(({ id }): MeasuredSandbox => {
-      const own = records.filter((record) => record.labels[labels.sandbox] === id);
+    const sandboxes = sandboxIds.map((id): MeasuredSandbox => {
+      const own = running.filter(({ sandboxId }) => sandboxId === id);
       const groups = own.flatMap((record) => {
         const group = cgroupOf(record.pid);
         return group === undefined ? [] : [[record.id, group] as const];

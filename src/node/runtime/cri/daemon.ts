@@ -1,0 +1,67 @@
+/** What a CRI runtime can do and how it is set up, from its answers. Pure. */
+import type { RuntimeVersion } from "../types.ts";
+import { cgroupDrivers, recordOf, type StatusResponse } from "./api.ts";
+
+export interface Daemon {
+  readonly version: RuntimeVersion;
+  readonly cgroupDriver: (typeof cgroupDrivers)[number];
+  readonly cni: CniDirectories;
+}
+
+/** Where the runtime looks for the configuration of the pod network, and for its programs. */
+export interface CniDirectories {
+  readonly configuration: string;
+  readonly programs: string;
+}
+
+export interface DaemonAnswers {
+  readonly runtimeName: string;
+  readonly runtimeVersion: string;
+  /** Verbose. */
+  readonly status: StatusResponse;
+  /** Undefined: the runtime lacks the call `RuntimeConfig`, as containerd 1 does. */
+  readonly cgroupDriver: number | undefined;
+}
+
+/** The part of its configuration that containerd shows. Other runtimes show none. */
+interface ContainerdConfig {
+  readonly cni?: { readonly confDir?: string; readonly binDir?: string; readonly binDirs?: readonly string[] | null };
+  readonly containerd?: {
+    readonly defaultRuntimeName?: string;
+    readonly runtimes?: Readonly<Record<string, { readonly options?: { readonly SystemdCgroup?: boolean } | null }>>;
+  };
+}
+
+/** CRI has no flag for image volumes, and older runtimes ignore them or their `subPath`. */
+const firstWithImageMounts: Readonly<Record<string, readonly [major: number, minor: number]>> = {
+  containerd: [2, 2],
+  "cri-o": [1, 33],
+};
+
+export function daemonOf({ runtimeName, runtimeVersion, status, cgroupDriver: told }: DaemonAnswers): Daemon {
+  const { cni, containerd } = JSON.parse(recordOf(status.info)["config"] ?? "{}") as ContainerdConfig;
+  const usesSystemd = containerd?.runtimes?.[containerd.defaultRuntimeName ?? ""]?.options?.SystemdCgroup === true;
+  const cgroupDriver = cgroupDrivers[told ?? -1] ?? (usesSystemd ? "systemd" : "cgroupfs");
+  const [major = 0, minor = 0] = runtimeVersion.match(/\d+/g)?.map(Number) ?? [];
+  const first = firstWithImageMounts[runtimeName];
+  const handler = status.runtimeHandlers.find(({ name }) => name === "");
+  return {
+    version: {
+      ...{ runtimeName, runtimeVersion, userNamespaces: false },
+      // systemd would undo limits that are written into its groups.
+      podCgroups: cgroupDriver === "cgroupfs",
+      imageMounts: first !== undefined && (major > first[0] || (major === first[0] && minor >= first[1])),
+      recursiveReadOnlyMounts: handler?.features?.recursiveReadOnlyMounts ?? false,
+      supplementalGroupsPolicy: status.features?.supplementalGroupsPolicy ?? false,
+    },
+    cgroupDriver,
+    cni: {
+      configuration: cni?.confDir || "/etc/cni/net.d",
+      programs: cni?.binDirs?.[0] || cni?.binDir || "/opt/cni/bin",
+    },
+  };
+}
+
+export function conditionOf({ status }: StatusResponse, type: "RuntimeReady" | "NetworkReady") {
+  return status?.conditions.find((each) => each.type === type) ?? { status: false, message: `${type} is not reported` };
+}

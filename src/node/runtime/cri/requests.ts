@@ -1,0 +1,129 @@
+/** Translates the configurations of sandboxes and containers to CRI. Pure. */
+import type { CgroupResources, ContainerConfig, SandboxConfig } from "../types.ts";
+import {
+  type CriContainerConfig,
+  entriesOf,
+  type Image,
+  namespaceModes,
+  type PodSandboxConfig,
+  profileTypes,
+  propagations,
+  type Resources,
+  type SecurityContext,
+  signalValueOf,
+} from "./api.ts";
+import type { Daemon } from "./daemon.ts";
+import { keys } from "./records.ts";
+
+export interface RequestContext {
+  readonly owner: string;
+  readonly cgroupDriver: Daemon["cgroupDriver"];
+  readonly cgroupVersion: 1 | 2;
+}
+
+/** Without the host ports, which the pod network opens. */
+export function sandboxRequest(config: SandboxConfig, { owner, cgroupDriver }: RequestContext): PodSandboxConfig {
+  return {
+    metadata: { name: config.podName, uid: config.podUid, namespace: config.podNamespace, attempt: config.attempt },
+    // With the network of the node, runtimes also use its UTS namespace.
+    hostname: config.hostNetwork ? "" : config.hostname,
+    logDirectory: config.logDirectory,
+    dnsConfig: config.dns,
+    labels: entriesOf({ ...config.labels, [keys.owner]: owner }),
+    annotations: entriesOf({ ...config.annotations, [keys.sandbox]: JSON.stringify(config) }),
+    linux: {
+      cgroupParent: `/${cgroupDriver === "systemd" ? sliceOf(config.cgroupParent) : config.cgroupParent}`,
+      securityContext: {
+        namespaceOptions: namespacesOf(config),
+        privileged: config.hasPrivilegedContainer,
+        seccomp: { profileType: profileTypes.runtimeDefault },
+      },
+      sysctls: entriesOf(config.sysctls),
+    },
+  };
+}
+
+/** `kubepods/pod1-2` → `kubepods.slice/kubepods-pod1_2.slice`: a dash in the name of a slice means a level. */
+export function sliceOf(path: string): string {
+  const names = path.split("/").map((name) => name.replaceAll("-", "_"));
+  return names.map((_, index) => `${names.slice(0, index + 1).join("-")}.slice`).join("/");
+}
+
+function namespacesOf({ hostNetwork, hostIpc, hostPid, shareProcessNamespace }: SandboxConfig) {
+  const { pod, container, node } = namespaceModes;
+  const ownPid = shareProcessNamespace ? pod : container;
+  return { network: hostNetwork ? node : pod, ipc: hostIpc ? node : pod, pid: hostPid ? node : ownPid };
+}
+
+export interface ContainerContext extends RequestContext {
+  readonly sandbox: SandboxConfig;
+  readonly image: Image;
+}
+
+export function containerRequest(config: ContainerConfig, context: ContainerContext): CriContainerConfig {
+  const { name, attempt, command, args, logPath, stdin, stdinOnce, tty, stopSignal } = config;
+  const mounts = config.mounts.map(({ containerPath, hostPath, readOnly, isRecursiveReadOnly, propagation }) => ({
+    ...{ containerPath, hostPath, readonly: readOnly, recursiveReadOnly: isRecursiveReadOnly },
+    propagation: propagations[propagation],
+  }));
+  const imageMounts = (config.imageMounts ?? []).map(({ containerPath, image, subPath }) => ({
+    ...{ containerPath, image: { image }, imageSubPath: subPath, readonly: true },
+  }));
+  return {
+    ...{ metadata: { name, attempt }, command, args, logPath, stdin, stdinOnce, tty },
+    image: { image: context.image.id, userSpecifiedImage: config.image },
+    workingDir: config.workingDirectory,
+    envs: config.env.map((variable) => ({ key: variable.name, value: variable.value })),
+    mounts: [...mounts, ...imageMounts],
+    devices: config.devices?.map(({ containerPath, hostPath }) => ({ containerPath, hostPath, permissions: "rwm" })),
+    labels: entriesOf({ ...config.labels, [keys.owner]: context.owner }),
+    annotations: entriesOf({
+      ...config.annotations,
+      [keys.image]: config.image,
+      ...(stopSignal === undefined ? {} : { [keys.stopSignal]: stopSignal }),
+    }),
+    linux: {
+      resources: {
+        ...resourcesOf(config.resources, 0),
+        oomScoreAdj: config.resources.oomScoreAdj,
+        // The kernel kills all processes of the container together.
+        unified: context.cgroupVersion === 2 ? entriesOf({ "memory.oom.group": "1" }) : [],
+      },
+      securityContext: securityOf(config, context),
+    },
+    stopSignal: stopSignal === undefined ? 0 : signalValueOf(stopSignal),
+  };
+}
+
+/** `noQuota`: 0 in a new container. In an update that would keep the quota, and -1 lifts it. */
+export function resourcesOf(resources: CgroupResources, noQuota: 0 | -1): Resources {
+  const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes } = resources;
+  return {
+    ...{ cpuShares, cpuPeriod: cpuPeriodUs, cpuQuota: cpuQuotaUs || noQuota },
+    // The second limit is of memory plus swap.
+    ...{ memoryLimitInBytes: memoryLimitBytes, memorySwapLimitInBytes: memoryLimitBytes },
+  };
+}
+
+function securityOf({ security, targetContainerId }: ContainerConfig, context: ContainerContext): SecurityContext {
+  const { privileged, supplementalGroups, maskedPaths, readonlyPaths, runAsGroup } = security;
+  const target = targetContainerId === undefined ? {} : { pid: namespaceModes.target, targetId: targetContainerId };
+  return {
+    ...{ privileged, supplementalGroups, maskedPaths, readonlyPaths, ...userOf(security, context.image) },
+    runAsGroup: runAsGroup === undefined ? undefined : { value: runAsGroup },
+    capabilities: { addCapabilities: security.addCapabilities, dropCapabilities: security.dropCapabilities },
+    namespaceOptions: { ...namespacesOf(context.sandbox), ...target },
+    readonlyRootfs: security.readOnlyRootFilesystem,
+    noNewPrivs: !security.allowPrivilegeEscalation,
+    seccomp: { profileType: profileTypes[security.seccomp] },
+    supplementalGroupsPolicy: security.hasStrictGroups ? 1 : 0,
+  };
+}
+
+/** CRI refuses a group without a user, so the user of the image is named then. */
+function userOf({ runAsUser, runAsUserName, runAsGroup }: ContainerConfig["security"], image: Image): SecurityContext {
+  if (runAsUser !== undefined) return { runAsUser: { value: runAsUser } };
+  if (runAsUserName !== undefined) return { runAsUsername: runAsUserName };
+  if (runAsGroup === undefined) return {};
+  return image.username === "" ? { runAsUser: image.uid ?? { value: 0 } } : { runAsUsername: image.username };
+}

@@ -1,0 +1,53 @@
+/** What the contract suite cannot see with Debian's containerd: systemd, other runtimes, other time zones. */
+import { expect, test } from "bun:test";
+import { cri, type StatusResponse, signalValueOf } from "./api.ts";
+import { daemonOf } from "./daemon.ts";
+import { normalizeLogTime } from "./records.ts";
+import { sliceOf } from "./requests.ts";
+
+const statusWith = (config?: object): StatusResponse => {
+  const info = config ? [{ key: "config", value: JSON.stringify(config) }] : [];
+  return cri.status.response.decode(cri.status.response.encode({ info }));
+};
+
+test("containerd 1 tells its driver of control groups and its CNI folders in its configuration", () => {
+  const status = statusWith({
+    cni: { confDir: "/etc/cni/own", binDir: "/usr/lib/cni" },
+    containerd: { defaultRuntimeName: "crun", runtimes: { crun: { options: { SystemdCgroup: true } } } },
+  });
+  expect(
+    daemonOf({ runtimeName: "containerd", runtimeVersion: "v1.7.24", status, cgroupDriver: undefined }),
+  ).toMatchObject({
+    cgroupDriver: "systemd",
+    cni: { configuration: "/etc/cni/own", programs: "/usr/lib/cni" },
+    version: { podCgroups: false, imageMounts: false },
+  });
+});
+
+test("a runtime without such a configuration has the usual folders", () => {
+  expect(
+    daemonOf({ runtimeName: "cri-o", runtimeVersion: "1.34.1", status: statusWith(), cgroupDriver: 1 }),
+  ).toMatchObject({
+    cgroupDriver: "cgroupfs",
+    cni: { configuration: "/etc/cni/net.d", programs: "/opt/cni/bin" },
+    version: { podCgroups: true, imageMounts: true },
+  });
+});
+
+test("names of slices", () => {
+  expect(sliceOf("kubepods/burstable/pod1-2")).toBe(
+    "kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1_2.slice",
+  );
+});
+
+test("signals have CRI's numbers", () => {
+  const names = ["SIGABRT", "SIGQUIT", "SIGXFSZ", "SIGRTMIN", "SIGRTMIN+15", "SIGRTMAX-14", "SIGRTMAX", "SIGNONE"];
+  expect(names.map(signalValueOf)).toEqual([1, 18, 34, 35, 50, 51, 65, 0]);
+});
+
+test("times of logs", () => {
+  expect(["2026-01-02T01:04:05.12+02:00", "2026-01-02T03:04:05Z"].map(normalizeLogTime)).toEqual([
+    "2026-01-01T23:04:05.120000000Z",
+    "2026-01-02T03:04:05.000000000Z",
+  ]);
+});

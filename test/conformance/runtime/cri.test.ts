@@ -1,0 +1,87 @@
+import { expect } from "bun:test";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { ensureTool } from "../../../scripts/tools.ts";
+import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { createCriRuntime, destroyCriRuntime } from "../../../src/node/runtime/edge/index.ts";
+import { Containerd } from "../../support/containerd.ts";
+import { collectLog, containerConfig, finish, rejection, runtimeContract } from "./contract.ts";
+import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-harness.ts";
+import { containersObstacle, createBusyboxRoot } from "./packages.ts";
+import type { Check } from "./pod-features.ts";
+import { testFolder } from "../../support/test-folder.ts";
+
+const noContainers = containersObstacle();
+const program = noContainers ? undefined : await ensureTool("containerd").catch(() => undefined);
+const obstacle = noContainers ?? (program ? undefined : "apt cannot fetch containerd and runc");
+
+/** containerd lets the process run when its client has gone. Probes have a time limit, which it enforces. */
+const gaps = ["closing an exec kills its process, and not the container"];
+
+runtimeContract("cri", { processes: true, obstacle, gaps, moreChecks }, async () => {
+  const directory = testFolder("/var/tmp");
+  const containerd = await Containerd.start(program!, testImage, readFileSync(createBusyboxRoot(directory)!));
+  const world = createSystemWorld({ level: "error" });
+  const state = join(directory, "state");
+  const network = createLoopbackNetwork();
+  const start = async () => {
+    const runtime = createCriRuntime({
+      ...{ world, network, directory: state, socketPath: containerd.socketPath, agentCommand: testAgentCommand },
+      ...{ logSizeMax: 42_000, logFilesMax: 3, listPeriodMs: 100, upkeepPeriodMs: 200 },
+    });
+    await runtime.start();
+    return runtime;
+  };
+  const runtime = await start();
+  return {
+    ...{ runtime, directory, image: testImage, restart: start },
+    async dispose() {
+      await runtime.close();
+      await destroyCriRuntime(world, state).finally(() => containerd[Symbol.asyncDispose]());
+    },
+  };
+});
+
+/** What CRI leaves to the kubelet. The other runtimes have tests of their own for it. */
+function moreChecks(check: Check): void {
+  check("a log is rotated, and a follower misses no line", "real", async ({ runtime, run, config }) => {
+    const script = "while read n; do seq $n $((n + 999)); done";
+    const { id, containerId } = await run({ command: ["sh", "-c", script], stdin: true });
+    const session = await runtime.attach(containerId, { stdin: true, tty: false });
+    void finish(session).catch(() => undefined);
+    const records = runtime.readLog(containerId, { follow: true })[Symbol.asyncIterator]();
+    const log = join(config(id).logDirectory, "main/0.log");
+    for (let line = 0; !existsSync(`${log}.2`);) {
+      await session.writeStdin(Buffer.from(`${line}\n`));
+      // containerd ends a line early when it opens the new file, so the lines are compared without their ends.
+      const expected = Array.from({ length: 1000 }, () => line++).join("");
+      let seen = "";
+      while (seen.length < expected.length) seen += Buffer.from((await records.next()).value.content).toString();
+      expect(seen).toBe(expected);
+    }
+    await records.return?.();
+    session.close();
+    await runtime.removeContainer(containerId);
+    expect(readdirSync(dirname(log))).toEqual([]);
+  });
+
+  check("a link that appears in a volume is not followed", "real", async ({ harness, runtime, sandbox }) => {
+    const hostPath = join(harness.directory, "volume");
+    mkdirSync(hostPath);
+    writeFileSync(join(hostPath, "inside"), "");
+    const mounts = [
+      { hostPath, isResolved: true, containerPath: "/v", readOnly: false, propagation: "private" },
+    ] as const;
+    const { id } = await sandbox();
+    const create = (name: string) =>
+      runtime.createContainer(id, containerConfig(harness, name, { command: ["ls", "/v"], mounts }));
+    const containerId = await create("early");
+    renameSync(hostPath, `${hostPath}.moved`);
+    symlinkSync("/etc", hostPath);
+    await runtime.startContainer(containerId);
+    expect(await collectLog(runtime.readLog(containerId, { follow: true }))).toBe("inside\n");
+    expect((await rejection(create("late"))).type).toBe("CreateFailed");
+    await runtime.removeSandbox(id);
+    expect(readdirSync(`${hostPath}.moved`)).toEqual(["inside"]);
+  });
+}

@@ -1,0 +1,126 @@
+/** A containerd of a test's own, from Debian's packages, with its images imported. Needs root. */
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { run } from "../../scripts/run.ts";
+import { kill, unmountTree } from "../../src/lib/linux/edge/index.ts";
+import { fileEntry, writeTar } from "../../src/node/runtime/images/tar-writer.ts";
+import { eventually } from "./eventually.ts";
+import { testFolder } from "./test-folder.ts";
+
+export class Containerd implements AsyncDisposable {
+  readonly directory = testFolder("/var/tmp");
+  readonly socketPath = join(this.directory, "containerd.sock");
+  readonly #program: string;
+  readonly #env: Readonly<Record<string, string>>;
+  #daemon: Bun.Subprocess | undefined;
+
+  /**
+   * `program`: of `ensureTool("containerd")`. The variable KUBUN_CONTAINERD names another one, such as a newer version.
+   * `image` is the name for the root file system with busybox in `rootTar`.
+   */
+  static async start(program: string, image: string, rootTar: Uint8Array): Promise<Containerd> {
+    const containerd = new Containerd(program);
+    await containerd.restart();
+    await containerd.#import(image, rootTar);
+    return containerd;
+  }
+
+  private constructor(program: string) {
+    this.#program = process.env.KUBUN_CONTAINERD ?? program;
+    // runc is in `sbin`.
+    this.#env = { PATH: [join(program, "../../sbin"), dirname(this.#program), process.env.PATH].join(":") };
+    writeFileSync(join(this.directory, "config.toml"), configuration(this.directory));
+    mkdirSync(join(this.directory, "cni", "net.d"), { recursive: true });
+  }
+
+  /** After `kill -9`, if it runs. */
+  async restart(): Promise<void> {
+    await this.kill();
+    const log = openSync(join(this.directory, "containerd.log"), "a");
+    const command = [this.#program, "--config", join(this.directory, "config.toml")];
+    this.#daemon = Bun.spawn(command, { env: this.#env, stdout: log, stderr: log });
+    await eventually("containerd answers", async () => existsSync(this.socketPath) && (await this.ctr("version")));
+  }
+
+  async kill(): Promise<void> {
+    this.#daemon?.kill("SIGKILL");
+    await this.#daemon?.exited;
+  }
+
+  async ctr(...words: readonly string[]): Promise<string> {
+    const command = [join(this.#program, "../ctr"), "--address", this.socketPath, "--namespace", "k8s.io", ...words];
+    const { code, stdout, stderr } = await run(command);
+    if (code === 0) return stdout;
+    throw new Error(
+      `ctr ${words.join(" ")}: ${stderr}${readFileSync(join(this.directory, "containerd.log"), "utf8").slice(-2000)}`,
+    );
+  }
+
+  /** After a failed test there are containers and shims, which outlive containerd. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.kill();
+    const runc = (...words: string[]) =>
+      run(["runc", "--root", join(this.directory, "runc/k8s.io"), ...words], { env: this.#env });
+    for (const id of (await runc("list", "-q")).stdout.split("\n").filter(Boolean)) await runc("delete", "--force", id);
+    for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
+      const words = await Bun.file(`/proc/${pid}/cmdline`)
+        .text()
+        .catch(() => "");
+      if (words.includes("containerd-shim") && words.includes(this.socketPath)) kill(Number(pid), 9);
+    }
+    await unmountTree(this.directory);
+  }
+
+  /** An archive of `docker save`. The image of sandboxes has the same layer. */
+  async #import(image: string, rootTar: Uint8Array): Promise<void> {
+    const rootfs = { type: "layers", diff_ids: [`sha256:${createHash("sha256").update(rootTar).digest("hex")}`] };
+    const json = (name: string, value: unknown) => fileEntry(name, 0o644, Buffer.from(JSON.stringify(value)));
+    const platform = { os: "linux", architecture: process.arch === "x64" ? "amd64" : process.arch };
+    const commands = [
+      [image, "sh"],
+      [pauseImage, "sleep 100000"],
+    ] as const;
+    const archive = writeTar([
+      fileEntry("layer.tar", 0o644, rootTar),
+      ...commands.map(([, command], index) =>
+        json(`${index}.json`, { ...platform, rootfs, config: { Cmd: `/bin/${command}`.split(" ") } }),
+      ),
+      json(
+        "manifest.json",
+        commands.map(([name], index) => ({ Config: `${index}.json`, RepoTags: [name], Layers: ["layer.tar"] })),
+      ),
+    ]);
+    const path = join(this.directory, "images.tar");
+    writeFileSync(path, Buffer.concat(await Array.fromAsync(archive)));
+    await this.ctr("images", "import", path);
+    // The CRI plugin gives each image its id as a further name when it has noticed it.
+    await eventually(
+      "CRI has the images",
+      async () => (await this.ctr("images", "ls", "-q")).split("sha256:").length > 2,
+    );
+  }
+}
+
+const pauseImage = "kubun.test/pause:1";
+
+/** Version 2 is read by containerd 1 and 2. */
+const configuration = (directory: string): string => `
+version = 2
+root = "${directory}/root"
+state = "${directory}/state"
+grpc.address = "${directory}/containerd.sock"
+[plugins."io.containerd.internal.v1.opt"]
+path = "${directory}/opt"
+[plugins."io.containerd.nri.v1.nri"]
+disable = true
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "${pauseImage}"
+netns_mounts_under_state_dir = true
+restrict_oom_score_adj = true
+disable_apparmor = true
+cni = { bin_dir = "${directory}/cni/bin", conf_dir = "${directory}/cni/net.d" }
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+runtime_type = "io.containerd.runc.v2"
+options.Root = "${directory}/runc"
+`;
