@@ -10,8 +10,11 @@ import { testFolder } from "../support/test-folder.ts";
 const root = join(import.meta.dir, "../..");
 const bun = join(root, "node_modules/.bin/bun");
 const copy = testFolder();
+const harnesses = ["integration/apiserver/harness", "integration/controllers/cluster", "support/test-authority"].map(
+  (name) => `test/${name}.ts`,
+);
 
-for (const path of ["cmd", "src", "test/integration/apiserver/harness.ts", "test/integration/controllers/cluster.ts"]) {
+for (const path of ["cmd", "src", ...harnesses]) {
   cpSync(join(root, path), join(copy, path), { recursive: true });
 }
 for (const path of ["bunfig.toml", "package.json", "tsconfig.json"]) cpSync(join(root, path), join(copy, path));
