@@ -66,6 +66,8 @@ export const httpTransport: Transport = {
     const { target, query, method, headers, body, trust, signal } = request;
     const options: RequestOptions = {
       ...{ ...placeOf(request), method, signal, path: `${target.path || "/"}${query}` },
+      // As in Go, each certificate of a bundle is trusted, also one that is no root. envtest sends the server's own.
+      ...(trust?.caBundle ? { allowPartialTrustChain: true } : {}),
       ...(trust ? { agent, ...tlsOf(trust) } : { agent: plainAgent }),
       // SNI allows only names. The certificate is also checked for an address.
       ...(!trust || isIp(target.serverName) ? {} : { servername: target.serverName }),

@@ -43,7 +43,9 @@ export function targetOf({ url, service }: ClientConfig): Target {
     return { host: `${serverName}:${port}`, serverName, path };
   }
   const { host, hostname, pathname } = new URL(url ?? "");
-  return { host, serverName: hostname.replace(/^\[|\]$/g, ""), path: pathname === "/" ? "" : pathname };
+  // envtest writes `https://host:port//path`, and upstream's client removes the second slash.
+  const path = pathname.replace(/^\/+/, "/");
+  return { host, serverName: hostname.replace(/^\[|\]$/g, ""), path: path === "/" ? "" : path };
 }
 
 /** At least one `host:port`; all are equivalent. Throws an Error when there is none. */

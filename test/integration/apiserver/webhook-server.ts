@@ -11,6 +11,8 @@ export type Answer = (request: AdmissionRequest) => Verdict | Response | Promise
 export interface WebhookServer extends Disposable {
   /** The requests of all reviews, in order, by path. */
   readonly asked: ReadonlyMap<string, readonly AdmissionRequest[]>;
+  /** Its own, in PEM. */
+  readonly certificate: string;
   /** The clientConfig for a webhook whose responses come from `answer`. */
   serve(path: string, answer: Answer): { readonly url: string; readonly caBundle: string };
 }
@@ -34,6 +36,7 @@ export async function startWebhookServer(): Promise<WebhookServer> {
   });
   return {
     asked,
+    certificate: pair.certificate,
     serve(path, answer) {
       answers.set(path, answer);
       asked.set(path, []);

@@ -54,6 +54,13 @@ describe("validating webhooks", () => {
     expect(outcome(await api.call("POST", configMaps, configMap("no", {}, { bad: "x" })))).toBe(201);
   });
 
+  test("are called as envtest configures them: with the server's certificate as bundle, and two slashes", async () => {
+    await using api = await startServer();
+    const url = hooks.serve("/envtest", denies("no")).url.replace("/envtest", "//envtest");
+    await configure(api, validating, "deny", webhook("deny", { url, caBundle: btoa(hooks.certificate) }));
+    expect(outcome(await api.call("POST", configMaps, configMap("a")))).toEndWith("denied the request: no");
+  });
+
   test("get the complete request", async () => {
     await using api = await startServer();
     const rules = [{ operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resources: ["configmaps"] }];
