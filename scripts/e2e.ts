@@ -2,6 +2,7 @@
  * End-to-end tests on dist/agent, in a network namespace of their own so that ports, devices and firewall rules of this
  * machine stay as they are:   bun scripts/e2e.ts [test files]
  */
+import { ensurePythonClients } from "./python-clients.ts";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ensureGoProgram, goPrograms } from "./go-programs.ts";
@@ -55,6 +56,7 @@ async function downloadTools(files: readonly string[]): Promise<void> {
     await ensureTool(tool).catch(missing(tool));
   }
   for (const program of goPrograms.filter(isNamed)) await ensureGoProgram(program).catch(missing(program));
+  if (isNamed("python")) await ensurePythonClients().catch(missing("python"));
   const noDocker = isNamed("docker") ? await ensureDocker() : undefined;
   if (noDocker) console.log(`docker is not to be had: ${noDocker}`);
 }

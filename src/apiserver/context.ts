@@ -83,7 +83,8 @@ export function createContext(
   },
 ): RequestContext {
   const { user, leaderKey, isUpgradable } = of;
-  const url = new URL(request.url);
+  // A request of HTTP/1.0 need not have a Host header, and health checks of load balancers often have none.
+  const url = new URL(request.url.startsWith("/") ? `https://localhost${request.url}` : request.url);
   return {
     ...{ request, url, leaderKey, isUpgradable },
     id: givenId(request) ?? world.random.uuid(),

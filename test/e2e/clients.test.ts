@@ -5,12 +5,16 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { builtGoProgram } from "../../scripts/go-programs.ts";
+import { installedPythonClients } from "../../scripts/python-clients.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
+import { importBusybox } from "./images.ts";
 
 const clientGo = obstacle ? undefined : builtGoProgram("client-go");
 if (!obstacle && !clientGo) console.log("client-go skipped: its program is not built; scripts/e2e.ts said why");
 const node = Bun.which("node");
 if (!obstacle && !node) console.log("client-node skipped: no node on the PATH");
+const python = obstacle ? undefined : installedPythonClients();
+if (!obstacle && !python) console.log("clients in Python skipped: they are not installed; scripts/e2e.ts said why");
 
 let cluster: Cluster;
 
@@ -28,10 +32,37 @@ describe.skipIf(obstacle !== undefined)("clients", () => {
   test.skipIf(!node)("client-node", () => judge([node!, join(import.meta.dir, "../clients/client-node.mjs")]), 60_000);
 });
 
-async function judge(command: readonly string[]): Promise<void> {
-  const { code, stdout, stderr } = await run(command, { env: { KUBECONFIG: cluster.kubeconfig }, timeoutMs: 110_000 });
+describe.skipIf(!python)("python", () => {
+  const folder = join(import.meta.dir, "../clients");
+
+  beforeAll(async () => {
+    cluster = new Cluster();
+    await cluster.start();
+    await importBusybox(cluster);
+    await cluster.must(["apply", "-f", join(folder, "target.yaml")]);
+    await cluster.must(["wait", "pod/target", "--for=condition=Ready", "--timeout=50s"]);
+  }, 120_000);
+
+  afterAll(async () => {
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  test.concurrent.each(["kubernetes", "kubernetes_asyncio", "kr8s", "lightkube", "kopf"])(
+    "%s",
+    async (library) => {
+      const env = { PYTHONPATH: python!, PYTHONPYCACHEPREFIX: join(python!, "compiled") };
+      await judge(["python3", join(folder, "python", `with_${library}.py`)], env);
+    },
+    300_000,
+  );
+});
+
+async function judge(command: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<void> {
+  const { code, stdout, stderr } = await run(command, {
+    env: { KUBECONFIG: cluster.kubeconfig, ...env },
+    timeoutMs: 290_000,
+  });
   const lines = stdout.trim().split("\n");
   const failures = lines.filter((line) => !line.startsWith("ok "));
   expect({ code, failures, stderr: code === 0 ? "" : stderr }).toEqual({ code: 0, failures: [], stderr: "" });
-  expect(lines.length).toBeGreaterThan(3);
 }

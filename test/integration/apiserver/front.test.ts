@@ -230,6 +230,20 @@ describe("connections", () => {
     expect(await readAll(client)).toContain('"gitVersion":"v1.36.0');
   });
 
+  test("a health check by HTTP/1.0 without a Host header is answered", async () => {
+    const client = await openTls(pki.admin);
+    client.write("GET /livez HTTP/1.0\r\n\r\n");
+    expect(await readAll(client)).toMatch(/^HTTP\/1\.[01] 200 OK\r\n.*\r\n\r\nok$/s);
+  });
+
+  test("a refused upgrade has the usual reason phrase, which clients show", async () => {
+    const client = await openTls(pki.admin);
+    client.write(
+      `GET ${pods}/none/exec?command=x&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`,
+    );
+    expect(await readAll(client)).toStartWith("HTTP/1.1 404 Not Found\r\n");
+  });
+
   test("a large body arrives completely", async () => {
     const value = "z".repeat(900_000);
     const body = JSON.stringify(configMap("large", {}, { value }));

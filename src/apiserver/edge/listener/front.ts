@@ -10,6 +10,7 @@
  * The inner server finds the user of a connection in `identities`, by the connection's source address and port. The
  * entry exists from before the first byte until the socket is closed. The inner server refuses all other connections.
  */
+import { STATUS_CODES } from "node:http";
 import { X509Certificate } from "node:crypto";
 import type { Socket, TCPSocketListener } from "bun";
 import { Connections, type ListenAddress, type Logger, tlsCiphers, withoutMapping } from "../../../lib/base/index.ts";
@@ -349,7 +350,7 @@ async function refuse({ data }: FrontSocket, response: Response): Promise<void> 
   headers.set("connection", "close");
   const { sink } = data;
   sink.write(
-    Buffer.from(formatHead(`HTTP/1.1 ${response.status} ${response.statusText || "Status"}`, headers), "latin1"),
+    Buffer.from(formatHead(`HTTP/1.1 ${response.status} ${STATUS_CODES[response.status] ?? ""}`, headers), "latin1"),
   );
   for await (const chunk of response.body ?? []) {
     if (sink.isClosed) break;

@@ -5,7 +5,8 @@
 import type { ByteStream, WebSocketConnection } from "../../../lib/base/index.ts";
 import { sendOnChannel } from "./websocket-client.ts";
 
-export const portChannelProtocol = "v4.channel.k8s.io";
+/** Some clients, such as kr8s, name no protocol. */
+export const portChannelProtocols = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io", ""];
 /** The number of a channel is one byte. */
 export const portChannelsMax = 128;
 

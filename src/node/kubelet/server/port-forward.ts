@@ -3,7 +3,8 @@ import { createWebSocket, type WebSocketConnection, type World } from "../../../
 import type { ByteStream } from "../../runtime/index.ts";
 import type { SessionOptions, Transport } from "./session.ts";
 import { SpdyConnection, type SpdyStream } from "../../../lib/spdy/index.ts";
-import { portChannelProtocol, portChannelsMax, servePortChannels } from "./port-forward-channels.ts";
+import { portChannelProtocols, portChannelsMax, servePortChannels } from "./port-forward-channels.ts";
+import { inBase64 } from "./websocket-client.ts";
 
 /** KEP-4006: SPDY/3.1 frames in binary WebSocket messages. */
 const tunnelProtocol = "SPDY/3.1+portforward.k8s.io";
@@ -29,14 +30,16 @@ export interface PortForwardOptions {
 export const portForwardSession = ({ world, transport, ports, dial }: PortForwardOptions): SessionOptions => ({
   protocols: {
     websocket:
-      ports.length > 0 && ports.length <= portChannelsMax ? [tunnelProtocol, portChannelProtocol] : [tunnelProtocol],
+      ports.length > 0 && ports.length <= portChannelsMax
+        ? [tunnelProtocol, ...portChannelProtocols]
+        : [tunnelProtocol],
     spdy: [spdyProtocol],
   },
   serve(stream, protocol) {
     if (transport === "spdy") return servePortForward(world, stream, dial);
     const socket = createWebSocket(stream);
-    if (protocol === portChannelProtocol) return servePortChannels(socket, ports, dial);
-    return servePortForward(world, tunnelOf(socket), dial);
+    if (protocol === tunnelProtocol) return servePortForward(world, tunnelOf(socket), dial);
+    return servePortChannels(protocol.includes("base64.") ? inBase64(socket) : socket, ports, dial);
   },
 });
 

@@ -58,7 +58,7 @@ export function createWebSocketClient(
 const digitZero = 0x30;
 
 /** Turns binary messages into text and back: the channel is a digit, and the payload is in base64. */
-function inBase64(socket: WebSocketConnection): WebSocketConnection {
+export function inBase64(socket: WebSocketConnection): WebSocketConnection {
   return {
     ...socket,
     send: (message) => socket.sendText(new TextEncoder().encode(`${message[0]}${message.subarray(1).toBase64()}`)),

@@ -1,0 +1,2 @@
+greeting: hello
+image: kubun.local/busybox:1
