@@ -6,6 +6,11 @@
 const [entry, ...rest] = process.argv.slice(2);
 
 function start(): Promise<unknown> {
+  // `agent envtest` makes links with these names.
+  const calledAs = process.argv0.slice(process.argv0.lastIndexOf("/") + 1);
+  if (calledAs === "etcd" || calledAs === "kube-apiserver") {
+    return import("../../src/app/envtest/entry.ts").then((module) => module.runAs(calledAs, process.argv.slice(2)));
+  }
   switch (entry) {
     case "shim":
       return import("../../src/node/runtime/entry.ts").then((module) => module.runShim(rest));

@@ -19,6 +19,7 @@ import { definitionLifecycle } from "./custom-resources/lifecycle.ts";
 import { httpTransport } from "./edge/http-transport.ts";
 import { createTokenSignature } from "./edge/token-signature.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
+import { MessageCache } from "./handlers/response/message-cache.ts";
 import { unstoredResources } from "./handlers/unstored-kinds.ts";
 import { LargeObjects } from "./large/large-objects.ts";
 import { defaultLimits } from "./limits.ts";
@@ -103,6 +104,8 @@ export function createParts(options: ApiServerOptions): ServerParts {
   return {
     ...{ world, storage, past, limits, versions, cache, objects, registry, fieldOwners, admission, authorizer, tokens },
     ...{ access, metrics, kubelet, usage, webhooks, backends, transport, large },
+    messages: new MessageCache(world.clock),
+    components: options.components ?? [],
     isAccepted: certificateCheck(storage, options.isAccepted),
     disruptionBudgets: new DisruptionBudgets(storage, versions),
     templateCache:

@@ -62,6 +62,10 @@ export interface ApiServerOptions {
   readonly controllerRules?: ControllerRules;
   /** Further checks of `/livez` and `/readyz`. */
   readonly checks?: readonly HealthCheck[];
+  /** The parts that ComponentStatuses list besides the store. */
+  readonly components?: readonly Pick<HealthCheck, "name" | "check">[];
+  /** True: the cluster gets only upstream's first objects, without kubun's StorageClass and custom resources. */
+  readonly isPlain?: boolean;
   /** Further metrics of the process for `/metrics`, as Prometheus text. */
   readonly moreMetrics?: () => Promise<string>;
   /** Absent: requests are not audited. */

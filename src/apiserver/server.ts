@@ -78,6 +78,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       parts.access.close();
       parts.cache.close();
       parts.large.close();
+      parts.messages.clear();
     },
   };
 }
@@ -163,7 +164,12 @@ function startCluster(
   const run = async (): Promise<void> => {
     await cache.ready;
     const own = bootstrapOptions(options, parts, { addresses: options.advertise.addresses, leaderKey: undefined });
-    await bootstrap({ ...own, cache, policy: bootstrapPolicy(options.controllerRules ?? new Map()) });
+    await bootstrap({
+      ...own,
+      cache,
+      isPlain: options.isPlain ?? false,
+      policy: bootstrapPolicy(options.controllerRules ?? new Map()),
+    });
     await adoptServiceAddresses(parts);
     if (options.isOneOfSeveral !== true) {
       await publishEndpoints(own);

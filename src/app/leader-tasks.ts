@@ -4,7 +4,12 @@
  */
 import { createProviders } from "../control/autoscaler/edge/index.ts";
 import { NodeAutoscaler } from "../control/autoscaler/index.ts";
-import { kubeletServingSigner, type LoadBalancerOptions, startControllers } from "../control/controllers/index.ts";
+import {
+  alwaysOnControllers,
+  kubeletServingSigner,
+  type LoadBalancerOptions,
+  startControllers,
+} from "../control/controllers/index.ts";
 import { startScheduler } from "../control/scheduler/index.ts";
 import { cidrsOf, followClockSteps } from "../lib/base/index.ts";
 import { fingerprintOf, signCertificateRequest } from "../lib/pki/index.ts";
@@ -45,7 +50,7 @@ const leaderTasks: readonly LeaderTask[] = [
   { name: "workers of deleted Nodes", start: removeWorkers },
   { name: "replacement of authorities", start: (leader) => moveReplacementsOn({ ...leader, ...leader.store }) },
   { name: "warnings about certificates", start: warnAboutCertificates },
-  { name: "controllers", disabledBy: "controllers", start: runControllers },
+  { name: "controllers", start: runControllers },
   { name: "scheduler", disabledBy: "scheduler", start: runScheduler },
   { name: "node autoscaler", disabledBy: "controllers", start: runNodeAutoscaler },
   { name: "availability of APIServices", start: ({ apiServer, leaderKey }) => apiServer.keepApiServices(leaderKey) },
@@ -138,6 +143,7 @@ function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } 
   return startControllers({
     world,
     keepRunning: supervisor.keepRunning,
+    names: config.disabled.has("controllers") ? alwaysOnControllers : undefined,
     clientFor: (name) =>
       localClient(apiServer, { user: controllerUser(name), part: "kube-controller-manager", leaderKey }),
     options: {
@@ -148,6 +154,8 @@ function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } 
       ...(config.disabled.has("dns") ? {} : { dnsAddress: config.dnsAddress }),
       ...(config.disabled.has("load-balancer") ? {} : { loadBalancer: loadBalancerOptions(config) }),
       ...(config.disabled.has("ingress") ? {} : ingressOptions(leader)),
+      // With `--api-only`, all objects wait, and their authors know it.
+      ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
       certificateSigner: {
         async sign(request, options) {
           if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);

@@ -40,18 +40,21 @@ interface RolesOptions {
 
 const namespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
-export async function bootstrap(options: BootstrapOptions & RolesOptions): Promise<void> {
+export async function bootstrap(
+  options: BootstrapOptions & RolesOptions & { readonly isPlain: boolean },
+): Promise<void> {
   for (const name of namespaces) await ensure(options, "", "namespaces", { metadata: { name } });
   await bootstrapRoles({ ...options, request: writeRequest(options) });
   await Promise.all([
     ...priorityClasses.map((each) => ensure(options, "scheduling.k8s.io", "priorityclasses", each)),
-    ensure(options, "storage.k8s.io", "storageclasses", cloneJson(localClass)),
     ...priorityLevels.map((each) => convergeFlow(options, "prioritylevelconfigurations", each)),
     ...flowSchemas.map((each) => convergeFlow(options, "flowschemas", each)),
   ]);
   const range: ServiceCIDR = { metadata: { name: "kubernetes" }, spec: { cidrs: options.serviceCidr.split(",") } };
   await ensure(options, "networking.k8s.io", "servicecidrs", range);
   await ensure(options, "", "services", kubernetesService(options));
+  if (options.isPlain) return;
+  await ensure(options, "storage.k8s.io", "storageclasses", cloneJson(localClass));
   for (const each of bundledDefinitions) {
     await converge(options, "apiextensions.k8s.io", "customresourcedefinitions", each, ["spec"]);
   }

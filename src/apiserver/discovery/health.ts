@@ -16,14 +16,10 @@ export function serverChecks(
   { storage, cache }: { readonly storage: Storage; readonly cache: WatchCache },
   state: { readonly isOpen: boolean; readonly isBootstrapped: boolean },
 ): readonly HealthCheck[] {
-  const readStore = async () => {
-    await storage.range({ key: "/registry/health", countOnly: true });
-    return undefined;
-  };
   return [
     { name: "ping", livez: true, check: () => undefined },
     { name: "log", livez: true, check: () => undefined },
-    { name: "store", livez: false, check: readStore },
+    { name: "store", livez: false, check: storeCheck(storage) },
     { name: "informer-sync", livez: false, check: () => (cache.isReady ? undefined : "the watch cache is not filled") },
     {
       name: "poststarthook/bootstrap",
@@ -33,6 +29,10 @@ export function serverChecks(
     { name: "shutdown", livez: false, check: () => (state.isOpen ? undefined : "process is shutting down") },
   ];
 }
+
+export const storeCheck = (storage: Storage) => async (): Promise<undefined> => {
+  await storage.range({ key: "/registry/health", countOnly: true });
+};
 
 type Endpoint = "healthz" | "livez" | "readyz";
 
@@ -101,7 +101,7 @@ export class HealthChecks {
   }
 }
 
-async function problemOf(check: HealthCheck): Promise<string | undefined> {
+export async function problemOf(check: Pick<HealthCheck, "check">): Promise<string | undefined> {
   try {
     return await check.check();
   } catch (error) {

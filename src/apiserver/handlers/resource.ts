@@ -13,6 +13,7 @@ import { resourceName } from "../registry/keys.ts";
 import { checkSegments, type ResourceRequestInfo } from "../request-info.ts";
 import { mainStrategy, statusStrategy, subresourceStrategy, type UpdateStrategy } from "../registry/update-strategy.ts";
 import { applyPatchTo } from "./write/apply.ts";
+import { readComponentStatuses } from "./component-statuses.ts";
 import { create } from "./write/create.ts";
 import { isDryRun } from "./write/decode.ts";
 import { deleteCollection, deleteObject } from "./write/delete.ts";
@@ -99,7 +100,7 @@ const writes: ReadonlySet<string> = new Set(["create", "update", "patch", "delet
 
 function handleMain(request: ResourceRequest): Promise<Response> {
   const { context, info, definition } = request;
-  const handler = findUnstored(definition)?.answer ?? mainHandlers[info.verb];
+  const handler = findUnstored(definition)?.answer ?? handlerOf(definition, info.verb);
   const isOnName = info.name !== "";
   const wantsName = info.verb !== "create" && info.verb !== "list" && info.verb !== "deletecollection";
   const isAllNamespacesWrite = definition.namespaced && info.namespace === "" && info.verb === "create";
@@ -111,6 +112,9 @@ function handleMain(request: ResourceRequest): Promise<Response> {
   }
   return handler(request);
 }
+
+const handlerOf = ({ group, plural }: ResourceDefinition, verb: string) =>
+  group === "" && plural === "componentstatuses" ? readComponentStatuses : mainHandlers[verb];
 
 const mainHandlers: Readonly<Record<string, (request: ResourceRequest) => Promise<Response>>> = {
   create,

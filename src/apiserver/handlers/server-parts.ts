@@ -8,6 +8,7 @@ import type { IsAccepted } from "../authn/client-certificates.ts";
 import type { ServiceAccountTokens } from "../authn/service-account-tokens.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
+import type { HealthCheck } from "../discovery/health.ts";
 import type { Metrics } from "../metrics.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { Backends } from "../outbound/target.ts";
@@ -21,6 +22,7 @@ import type { UsageReader } from "../resource-metrics/usage-reader.ts";
 import type { KubeletConnector } from "../types.ts";
 import type { LargeObjects } from "../large/large-objects.ts";
 import type { Limits } from "../limits.ts";
+import type { MessageCache } from "./response/message-cache.ts";
 
 export interface ServerParts {
   readonly world: World;
@@ -33,11 +35,13 @@ export interface ServerParts {
   readonly fieldOwners: FieldOwners;
   readonly cache: WatchCache;
   readonly objects: CachedObjects;
+  readonly messages: MessageCache;
   readonly metrics: Metrics;
   readonly authorizer: Authorizer;
   /** Also the authenticator of all bearer tokens: `access.tokens`. */
   readonly access: Access;
   readonly tokens: ServiceAccountTokens;
+  readonly components: readonly Pick<HealthCheck, "name" | "check">[];
   readonly kubelet: KubeletConnector;
   readonly usage: UsageReader;
   readonly isAccepted: IsAccepted;

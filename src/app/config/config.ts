@@ -12,7 +12,7 @@ import { readAdmissionConfig } from "./admission-config.ts";
 import { ConfigError } from "./config-error.ts";
 import { readConfigurationFile } from "./configuration-file.ts";
 import { readConfigFile, readYamlMap } from "./config-file.ts";
-import { type FlagValues, flagName, nodeFlags, settingKey } from "./flags.ts";
+import { type FlagValues, flagName, nodeFlags, parts, settingKey } from "./flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import { hostAndPort } from "./read-flag.ts";
 import {
@@ -53,7 +53,7 @@ export interface JoinConfig {
 }
 
 /** As the command line and the configuration file give them, by the key of the setting. */
-export type NodeSettings = Readonly<Record<string, string | number | readonly string[] | undefined>>;
+export type NodeSettings = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
 /**
  * `peer`: the argument of `agent join`. Settings of the command line take precedence over those of the `config` file.
@@ -83,6 +83,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   if (values.admissionConfigFile !== undefined) readAdmissionConfig(values.admissionConfigFile);
   return {
     ...values,
+    ...(values.isApiOnly ? apiOnly(values) : {}),
     ...(datastore ? { datastore } : {}),
     ...(peer === undefined || token === undefined
       ? {}
@@ -91,6 +92,16 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
     kubelet: kubeletPolicies(values),
     containerLogs: containerLogLimits(values),
     s3: s3FromEnvironment({ ...(endpoint ? { endpoint } : {}), ...(region ? { region } : {}) }),
+  };
+}
+
+/** Admission would refuse every pod for lack of the ServiceAccount `default`, which a controller creates. */
+function apiOnly({ disabledAdmissionPlugins, enabledAdmissionPlugins }: FlagValues): Partial<FlagValues> {
+  const more = enabledAdmissionPlugins.includes("ServiceAccount") ? [] : ["ServiceAccount"];
+  return {
+    disabled: new Set(parts),
+    runtime: "simulated",
+    disabledAdmissionPlugins: [...disabledAdmissionPlugins, ...more],
   };
 }
 

@@ -14,7 +14,16 @@ import * as read from "./read-flag.ts";
 import { podFlags } from "./pod-flags.ts";
 import { resourceFlags } from "./resource-flags.ts";
 
-const parts = ["kubelet", "proxy", "dns", "scheduler", "controllers", "load-balancer", "ingress", "etcd"] as const;
+export const parts = [
+  "kubelet",
+  "proxy",
+  "dns",
+  "scheduler",
+  "controllers",
+  "load-balancer",
+  "ingress",
+  "etcd",
+] as const;
 /** A node that restarts is silent for some seconds, and must not be replaced. */
 const replaceAfterMsMin = 5_000;
 
@@ -36,6 +45,12 @@ const node = {
     description:
       "leave out kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress or etcd; several with commas",
     readList: (texts, flag) => new Set(texts.map((text) => read.choice(...parts).read(text, flag))),
+  },
+  isApiOnly: {
+    flag: "--api-only",
+    description: "only API server and store: no node, no scheduler, no controllers (docs/envtest.md)",
+    default: "false",
+    read: read.boolean,
   },
   enabledAdmissionPlugins: {
     flag: "--enable-admission-plugins <names>",
@@ -247,8 +262,8 @@ const store = {
   },
   historyAgeMs: {
     flag: "--history-age <time>",
-    description: "how far back objects can be read; 0: keep no history",
-    default: "168h",
+    description: "how far back objects can be read; 0: keep no history (default: 168h)",
+    default: (textOf) => (textOf("--api-only") === "true" ? "0" : "168h"),
     read: read.duration(0),
   },
   historyMebibytes: {

@@ -1,6 +1,7 @@
 /** A flag of `agent up` and `agent join`. */
 export interface NodeFlag {
-  readonly flag: `--${string} <${string}>`;
+  /** Without a `<value>`, the flag is a switch, whose text is `true` when it is given. */
+  readonly flag: `--${string}`;
   readonly description: string;
   /** Left out of `--help`. */
   readonly isRare?: true;

@@ -28,6 +28,7 @@ import { kubernetesVersion, versionInfo } from "../version.ts";
 import { followAccess, loadAccess } from "./access.ts";
 import { admissionSettings } from "./admission.ts";
 import { startAudit } from "./audit.ts";
+import { leaderComponents } from "./components.ts";
 import { nodeMetrics } from "./metrics.ts";
 import { NodeRecordWatcher } from "./node-record-watcher.ts";
 
@@ -90,6 +91,7 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
     admission: admissionSettings(config),
     helper: createHelper({ fieldTracking: "all" }),
     checks: encryption.checks,
+    components: leaderComponents(config, store.storage),
     async moreMetrics() {
       const { nodes } = await readCertificateList(store.storage, { nowMs: world.clock.now(), serializable: true });
       const own = await nodeMetrics(store.member, loopLag.histogram(), context.supervisor.restarts, nodes);

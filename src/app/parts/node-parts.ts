@@ -81,7 +81,7 @@ export class NodeParts {
     this.#ingresses?.start(client, { config, proxy: api.proxy, node: api.kubelet });
     if (runtime !== undefined) report.onPart("runtime", runtime);
     for (const line of services) report.onPart(...line);
-    for (const part of config.disabled) report.onPart(part, "left out");
+    for (const part of config.isApiOnly ? [] : config.disabled) report.onPart(part, "left out");
   }
 
   /** For port 10250. */

@@ -57,9 +57,9 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
   return typeof why === "string" ? why : "stopped";
 }
 
-function next(role: "server" | "worker", { dataDirectory, kubeconfigPath }: NodeConfig): string {
+function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiOnly }: NodeConfig): string {
   if (role === "worker") return `  agent status --data-dir ${dataDirectory}\n`;
-  return `  export KUBECONFIG=${kubeconfigPath}\n  kubectl get nodes\n`;
+  return `  export KUBECONFIG=${kubeconfigPath}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
 }
 
 /** `agent join`: a restart needs neither peer nor token; a first start needs both. */

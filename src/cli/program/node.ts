@@ -12,6 +12,7 @@ export const nodeCommands = [
   defineKubeconfig,
   defineImage,
   defineReset,
+  defineEnvtest,
 ];
 
 type FlagGroup = keyof typeof flagGroups;
@@ -167,4 +168,16 @@ function defineReset(program: AgentCommand, io: Io): void {
     .option("-y, --yes", "do not ask")
     .examples("sudo agent reset --yes")
     .runs(async (_words, options) => (await import("../commands/reset.ts")).reset(io, options));
+}
+
+function defineEnvtest(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "envtest [folder]",
+      "write the programs that tests of operators start",
+      "Write etcd, kube-apiserver and kubectl for controller-runtime's envtest, as links to this program, and print " +
+        "their folder (default: ~/.cache/kubun/envtest).",
+    )
+    .examples("KUBEBUILDER_ASSETS=$(agent envtest) go test ./...")
+    .runs(async ([folder]) => (await import("../commands/envtest.ts")).writeAssets(io, folder));
 }

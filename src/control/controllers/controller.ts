@@ -41,6 +41,8 @@ interface ControllerIdentity {
   readonly permissions: readonly PolicyRule[];
   /** Keys worked on at once. */
   readonly concurrency: number;
+  /** Runs also when the controllers are disabled, like those that upstream has inside of its API server. */
+  readonly isAlwaysOn?: true;
 }
 
 export interface ControllerDescriptor extends ControllerIdentity {
@@ -140,6 +142,8 @@ export interface ControllerOptions {
   readonly ingress?: IngressOptions;
   /** Absent: hosts of Ingresses get no certificates. */
   readonly hostCertificates?: HostCertificateIssuer;
+  /** The parts that `--disable` leaves out, for Events about objects that wait for them. */
+  readonly disabledParts?: ReadonlySet<string>;
   /**
    * A node without a Lease counts as lost after this time without a heartbeat. A Lease has its own
    * `leaseDurationSeconds`.

@@ -6,6 +6,11 @@ import { runControllers, type Controllers, type StartControllersOptions } from "
 
 const controllers: readonly ControllerDescriptor[] = Object.values(list);
 
+/** For `names`, when the controllers are disabled. */
+export const alwaysOnControllers: readonly string[] = controllers
+  .filter(({ isAlwaysOn }) => isAlwaysOn)
+  .map(({ name }) => name);
+
 /** `names`: only these. */
 export function startControllers({
   names,

@@ -48,4 +48,5 @@ export { serviceCidrController } from "./servicecidr/controller.ts";
 export { serviceTrafficController } from "./service-traffic/controller.ts";
 export { statefulSetController } from "./statefulset/controller.ts";
 export { storageVersionMigrator } from "./storageversionmigration/controller.ts";
+export { unservedFeaturesController } from "./unserved-features/controller.ts";
 export { validatingAdmissionPolicyController } from "./validatingadmissionpolicy/controller.ts";

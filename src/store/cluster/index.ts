@@ -54,3 +54,4 @@ export {
 export type { NodeRecord, WorkerKeys } from "./records.ts";
 export { formatToken, newToken, parseToken, tokenKey, tokenPrefix } from "./token.ts";
 export type { TokenRecord, TokenRole } from "./token.ts";
+export { leaderKeyName } from "./election.ts";

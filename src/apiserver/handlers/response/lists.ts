@@ -14,21 +14,27 @@ import type { Pause } from "../../large/turns.ts";
 import { encodeText } from "../../registry/stored.ts";
 import { messageBytes, newline, objectBytes, type ObjectFormat, objectOf, type Served } from "./encoders.ts";
 import { formOf } from "./forms.ts";
+import type { MessageCache } from "./message-cache.ts";
 
 export interface EncodedList {
   readonly entries: readonly CacheEntry[];
   readonly metadata: ListMeta;
   readonly format: ObjectFormat;
   readonly pause: Pause;
+  readonly messages: MessageCache | undefined;
 }
 
 export async function encodeEntries(served: Served, list: EncodedList): Promise<readonly Uint8Array[]> {
-  const { metadata, format } = list;
+  const { metadata, format, messages } = list;
   const { form, encoding, isIndented } = format;
   const { definition } = served;
   const of = { kind: listKindOf(definition), apiVersion: groupVersion(definition), metadata };
   if (form === "object" && encoding === "protobuf") {
-    return encodeList(of, await inSlices(list, (entry) => messageBytes(served, entry)));
+    const encode = (entry: CacheEntry) => messageBytes(served, entry);
+    return encodeList(
+      of,
+      await inSlices(list, (entry) => messages?.get(definition, entry, () => encode(entry)) ?? encode(entry)),
+    );
   }
   if (form === "object" && encoding === "json" && !isIndented) {
     const objects = await inSlices(list, (entry) => objectBytes(served, entry, "json"));

@@ -24,6 +24,7 @@ import {
 } from "./encoders.ts";
 import { formOf } from "./forms.ts";
 import { encodeEntries } from "./lists.ts";
+import type { MessageCache } from "./message-cache.ts";
 import {
   acceptedEncoding,
   contentTypes,
@@ -84,14 +85,14 @@ function formatOf({ url, request, nowMs }: RequestContext): Omit<ObjectFormat, "
 
 /** `entries` in order. Later changes of the cache do not affect the response. */
 export async function listResponse(
-  options: AnswerOptions,
+  options: AnswerOptions & { readonly messages?: MessageCache },
   entries: readonly CacheEntry[],
   metadata: ListMeta,
 ): Promise<Response> {
-  const { context, definition } = options;
+  const { context, definition, messages } = options;
   const negotiated = negotiateObject(context, definition, true);
   const format = { ...formatOf(context), ...negotiated };
-  const chunks = await encodeEntries(options, { entries, metadata, format, pause: context.large.pauses() });
+  const chunks = await encodeEntries(options, { entries, metadata, format, messages, pause: context.large.pauses() });
   return bytesResponse(chunks, { encoding: negotiated.encoding, code: 200 });
 }
 

@@ -22,6 +22,7 @@ const pollMs = 500;
 export const customResourceDefinitionController: ControllerDescriptor = {
   name: "customresourcedefinition-controller",
   concurrency: 8,
+  isAlwaysOn: true,
   permissions: [
     { apiGroups: [resource.group], resources: [resource.plural], verbs: ["get", "list", "watch"] },
     { apiGroups: [resource.group], resources: [`${resource.plural}/status`], verbs: ["update"] },

@@ -10,6 +10,7 @@ export const flowSchemaController = defineController({
   name: "flowschema-controller",
   for: schemaResource,
   concurrency: 1,
+  isAlwaysOn: true,
   permissions: [{ apiGroups: ["flowcontrol.apiserver.k8s.io"], resources: ["flowschemas/status"], verbs: ["update"] }],
   setUp({ client, informers, world }, schemas) {
     const levels = informers.informer(levelResource);

@@ -1,4 +1,4 @@
-/** Deprecated, and never stored. `agent status` and `/readyz` report the health of the parts. */
+/** Deprecated, and never stored. The API server makes them from health checks. */
 import { nameColumn, textColumn } from "../../columns.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { ComponentStatus } from "../../../types/core.v1.ts";

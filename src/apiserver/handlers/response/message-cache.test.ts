@@ -1,0 +1,27 @@
+import { expect, test } from "bun:test";
+import { kinds } from "../../../api/index.ts";
+import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { CacheEntry } from "../../cache/entry.ts";
+import { MessageCache } from "./message-cache.ts";
+
+const newEntry = () => new CacheEntry({ key: "k", namespace: "", name: "n", value: new Uint8Array(), revision: 1 });
+
+test("a message is kept for one entry and version, for a minute, and while there is room", async () => {
+  const world = createFakeWorld();
+  const cache = new MessageCache(world.clock);
+  const isKept = (entry: CacheEntry, definition = kinds.events, bytes = 1) => {
+    const fresh = new Uint8Array(bytes);
+    return cache.get(definition, entry, () => fresh) !== fresh;
+  };
+  const [entry, large] = [newEntry(), newEntry()];
+  expect([isKept(entry), isKept(entry), isKept(newEntry()), isKept(entry, kinds.newEvents as never)]).toEqual([
+    false,
+    true,
+    false,
+    false,
+  ]);
+  isKept(large, kinds.events, 33 * 1024 * 1024);
+  expect(isKept(large)).toBe(false);
+  await world.advance(60_000);
+  expect(isKept(entry)).toBe(false);
+});

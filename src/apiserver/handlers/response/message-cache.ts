@@ -1,0 +1,41 @@
+/**
+ * The protobuf messages of objects that were listed in the last minute. Objects are stored as JSON, so a list as protobuf
+ * parses and encodes each of them. Such lists come in crowds: after a restart, each client in Go asks for the same objects.
+ */
+import type { ResourceDefinition } from "../../../api/index.ts";
+import type { Cancel, Clock } from "../../../lib/base/index.ts";
+import type { CacheEntry } from "../../cache/entry.ts";
+
+const keptMs = 60_000;
+/** Further messages are not kept. Enough for 25,000 small pods. */
+const bytesMax = 32 * 1024 * 1024;
+
+export class MessageCache {
+  readonly #clock: Pick<Clock, "after">;
+  /** An object that changes gets a new entry, so no message is ever out of date. */
+  readonly #messages = new Map<ResourceDefinition, WeakMap<CacheEntry, Uint8Array>>();
+  #bytes = 0;
+  #cancelExpiry: Cancel | undefined;
+
+  constructor(clock: Pick<Clock, "after">) {
+    this.#clock = clock;
+  }
+
+  get(definition: ResourceDefinition, entry: CacheEntry, encode: () => Uint8Array): Uint8Array {
+    const known = this.#messages.get(definition)?.get(entry);
+    if (known !== undefined) return known;
+    const message = encode();
+    if (this.#bytes + message.length > bytesMax) return message;
+    this.#bytes += message.length;
+    this.#messages.getOrInsertComputed(definition, () => new WeakMap()).set(entry, message);
+    this.#cancelExpiry ??= this.#clock.after(keptMs, () => this.clear());
+    return message;
+  }
+
+  clear(): void {
+    this.#cancelExpiry?.();
+    this.#cancelExpiry = undefined;
+    this.#messages.clear();
+    this.#bytes = 0;
+  }
+}

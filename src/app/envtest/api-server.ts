@@ -1,0 +1,100 @@
+/** An API server with its store in memory, and with the certificates and keys that envtest has made. */
+import { join } from "node:path";
+import { resources } from "../../api/index.ts";
+import { createApiServer, createKubeletConnector, listen } from "../../apiserver/index.ts";
+import { alwaysOnControllers, controllerPermissions, startControllers } from "../../control/controllers/index.ts";
+import { createSystemWorld } from "../../lib/base/edge.ts";
+import { publicKeyOf } from "../../lib/pki/index.ts";
+import { createMemoryStorage } from "../../store/mvcc/index.ts";
+import { accessFlags } from "../config/access-flags.ts";
+import { auditFlags } from "../config/audit-flags.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { type NodeConfig, resolveConfig } from "../config/config.ts";
+import { flagName, nodeFlags, settingKey } from "../config/flags.ts";
+import type { NodeFlag } from "../config/node-flag.ts";
+import * as read from "../config/read-flag.ts";
+import { controllerUser, localClient } from "../identities.ts";
+import { loadAccess } from "../parts/access.ts";
+import { admissionSettings } from "../parts/admission.ts";
+import { startAudit } from "../parts/audit.ts";
+import { RunningParts } from "../running-parts.ts";
+import { versionInfo } from "../version.ts";
+import type { Flags } from "./flags.ts";
+
+/** kube-apiserver's names of the flags that `agent up` has, too. */
+const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
+  ...[
+    ...Object.values<NodeFlag>({ ...accessFlags, ...auditFlags }),
+    ...[nodeFlags.enabledAdmissionPlugins, nodeFlags.disabledAdmissionPlugins, nodeFlags.admissionConfigFile],
+  ].map((flag): [string, NodeFlag] => [flagName(flag).slice("--".length), flag]),
+  ["bind-address", nodeFlags.bind],
+  ["secure-port", nodeFlags.apiPort],
+  ["service-cluster-ip-range", nodeFlags.serviceCidr],
+  ["service-node-port-range", nodeFlags.nodePorts],
+]);
+
+/** Flags that `serveApi` reads itself, or whose value is envtest's default and true here anyway. */
+const otherFlags = new Set(
+  [
+    "allow-privileged cert-dir client-ca-file etcd-servers tls-cert-file tls-private-key-file",
+    "service-account-issuer service-account-key-file service-account-signing-key-file",
+  ].flatMap((line) => line.split(" ")),
+);
+
+/** As upstream. */
+const defaultTolerationSeconds = 300;
+
+/** Resolves when clients can connect. Throws ConfigError. */
+export async function serveApi(flags: Flags): Promise<void> {
+  const config = configOf(flags);
+  const textOf = (name: string, fallback?: string): string => {
+    const text = flags.get(name)?.at(-1) ?? fallback;
+    if (text === undefined)
+      throw new ConfigError(`--${name} is missing; this program is meant to be started by envtest`);
+    return text;
+  };
+  const fileOf = (name: string, fallback?: string) => read.file(textOf(name, fallback), `--${name}`);
+  const tls = {
+    cert: fileOf("tls-cert-file", join(textOf("cert-dir"), "apiserver.crt")),
+    key: fileOf("tls-private-key-file", join(textOf("cert-dir"), "apiserver.key")),
+    clientCa: fileOf("client-ca-file"),
+  };
+  const privateKeyPem = fileOf("service-account-signing-key-file");
+  const world = createSystemWorld({ level: config.logLevel });
+  const audit = await startAudit({ config, world, parts: new RunningParts(world) });
+  const apiServer = await createApiServer({
+    ...{ world, resources, defaultTolerationSeconds, version: versionInfo, isPlain: true },
+    ...(audit ? { audit } : {}),
+    storage: createMemoryStorage(world),
+    access: await loadAccess(config),
+    admission: admissionSettings(config),
+    serviceAccounts: {
+      issuer: textOf("service-account-issuer"),
+      privateKeyPem,
+      publicKeyPem: publicKeyOf(privateKeyPem),
+    },
+    serviceCidr: config.serviceCidr,
+    nodePortRange: config.nodePorts,
+    advertise: { addresses: [config.bind], port: config.apiPort },
+    kubelet: createKubeletConnector({ cert: tls.cert, key: tls.key, ca: tls.clientCa }),
+    controllerRules: controllerPermissions(),
+  });
+  await apiServer.ready;
+  startControllers({
+    world,
+    names: alwaysOnControllers,
+    clientFor: (name) => localClient(apiServer, { user: controllerUser(name), part: "kube-apiserver" }),
+    options: { rootCa: "", clusterCidr: config.podCidr },
+  });
+  await listen(apiServer, { hostname: config.bind, port: config.apiPort, tls, log: world.log });
+}
+
+function configOf(flags: Flags): NodeConfig {
+  const settings: Record<string, string | readonly string[]> = { [settingKey(nodeFlags.auditLogPath)]: "off" };
+  for (const [name, values] of flags) {
+    const flag = sharedFlags.get(name);
+    if (flag) settings[settingKey(flag)] = flag.readList ? values : values.at(-1)!;
+    else if (!otherFlags.has(name)) console.error(`kube-apiserver: --${name} is ignored: kubun has no such setting`);
+  }
+  return resolveConfig(settings);
+}

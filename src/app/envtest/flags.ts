@@ -1,0 +1,16 @@
+/** The command line of a Go program. */
+
+/** By the name without dashes, the values in order. */
+export type Flags = ReadonlyMap<string, readonly string[]>;
+
+/** Reads `--name=value`, `--name value`, and `--name`, which means `true`. */
+export function readFlags(words: readonly string[]): Flags {
+  const flags = new Map<string, string[]>();
+  for (const [at, word] of words.entries()) {
+    const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+    if (name === undefined) continue;
+    const next = words[at + 1];
+    flags.getOrInsert(name, []).push(value ?? (next === undefined || next.startsWith("-") ? "true" : next));
+  }
+  return flags;
+}

@@ -1,0 +1,43 @@
+/** Writes a Warning Event about each object that asks for a feature which is disabled or missing (`features.ts`). */
+import { keyOf, parseTime } from "../../../api/index.ts";
+import { type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
+import { reportOf, unservedFeatures } from "./features.ts";
+
+/** A program that replaces a disabled part has this time to take care of a new object. */
+const patienceMs = 3_000;
+/** Events expire after an hour. */
+const repeatMs = 50 * 60_000;
+
+export const unservedFeaturesController: ControllerDescriptor = {
+  name: "unserved-features-controller",
+  concurrency: 1,
+  isAlwaysOn: true,
+  permissions: [eventPermission],
+  setUp({ world, informers, recorder, options: { disabledParts } }) {
+    const features = unservedFeatures
+      .filter(({ part }) => disabledParts !== undefined && (part === undefined || disabledParts.has(part)))
+      .map((feature) => ({ feature, objects: informers.informer(feature.resource) }));
+    /** By the key of the queue, which is `<index of the feature> <key of the object>`. */
+    const reported = new Map<string, { readonly uid: string | undefined; readonly atMs: number }>();
+    return {
+      watches: features.map(({ feature, objects }, index) =>
+        watch(objects, (object) => (feature.isWaiting(object) ? [`${index} ${keyOf(object)}`] : [])),
+      ),
+      async reconcile(key) {
+        const [index, objectKey] = key.split(" ");
+        const { feature, objects } = features[Number(index)]!;
+        const object = objects.get(objectKey!);
+        if (object === undefined || !feature.isWaiting(object)) return void reported.delete(key);
+        const { uid, creationTimestamp } = object.metadata;
+        const last = reported.get(key);
+        const firstAtMs = feature.part === undefined ? 0 : parseTime(creationTimestamp)! + patienceMs;
+        const nowMs = world.clock.now();
+        const dueAtMs = last !== undefined && last.uid === uid ? last.atMs + repeatMs : firstAtMs;
+        if (dueAtMs > nowMs) return { requeueAfterMs: dueAtMs - nowMs };
+        recorder.event(object, { type: "Warning", ...reportOf(feature) });
+        reported.set(key, { uid, atMs: nowMs });
+        return { requeueAfterMs: repeatMs };
+      },
+    };
+  },
+};

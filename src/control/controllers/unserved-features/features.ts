@@ -1,0 +1,99 @@
+/** Features that objects can ask for and that this cluster does not give them. A new one is a row. Pure. */
+import { type ResourceReference, resourceReferences as kinds } from "../../../api/client/index.ts";
+import type { KubeObject } from "../../../api/index.ts";
+import { ownClassName } from "../../../api/routing/index.ts";
+import type { Pod, SecurityContext } from "../../../api/types/core.v1.ts";
+
+export interface UnservedFeature {
+  readonly resource: ResourceReference<KubeObject>;
+  /** The part that gives the feature unless `--disable` names it. Absent: kubun does not have the feature. */
+  readonly part: string | undefined;
+  /** Whether the object asks for the feature, and no other program has taken care of it. */
+  isWaiting(object: KubeObject): boolean;
+  /** What the user notices. */
+  readonly effect: string;
+}
+
+const disabled = <T extends KubeObject>(
+  part: string | undefined,
+  resource: ResourceReference<T>,
+  effect: string,
+  isWaiting: (object: T) => boolean,
+) => ({ part, resource, effect, isWaiting }) as UnservedFeature;
+
+const missing = <T extends KubeObject>(
+  resource: ResourceReference<T>,
+  effect: string,
+  isWaiting: (object: T) => boolean,
+) => disabled(undefined, resource, effect, isWaiting);
+
+type Observed = KubeObject & { readonly status?: { readonly observedGeneration?: number } };
+
+const workloads: readonly ResourceReference<Observed>[] = [
+  kinds.daemonSets,
+  kinds.deployments,
+  kinds.replicaSets,
+  kinds.replicationControllers,
+  kinds.statefulSets,
+];
+
+const isUnobserved = ({ metadata, status }: Observed): boolean =>
+  (status?.observedGeneration ?? 0) < metadata.generation!;
+
+export const unservedFeatures: readonly UnservedFeature[] = [
+  ...workloads.map((kind) => disabled("controllers", kind, "No pods are created or deleted", isUnobserved)),
+  disabled(
+    "controllers",
+    kinds.jobs,
+    "No pods are created",
+    ({ spec, status }) => !spec?.managedBy && !status?.startTime && !status?.conditions,
+  ),
+  disabled("controllers", kinds.cronJobs, "No Jobs are created", ({ status }) => !status?.lastScheduleTime),
+  disabled("controllers", kinds.horizontalPodAutoscalers, "Nothing is scaled", ({ status }) => !status?.conditions),
+  disabled(
+    "controllers",
+    kinds.persistentVolumeClaims,
+    "The claim is not bound",
+    ({ status }) => status?.phase === "Pending",
+  ),
+  disabled("controllers", kinds.podDisruptionBudgets, "All evictions of its pods are refused", isUnobserved),
+  disabled(
+    "scheduler",
+    kinds.pods,
+    "The pod gets no node",
+    ({ spec, status }) => !spec?.nodeName && spec?.schedulerName === "default-scheduler" && !status?.conditions,
+  ),
+  disabled(
+    "load-balancer",
+    kinds.services,
+    "The Service gets no external address",
+    ({ spec, status }) => spec?.type === "LoadBalancer" && !spec.loadBalancerClass && !status?.loadBalancer?.ingress,
+  ),
+  disabled(
+    "ingress",
+    kinds.ingresses,
+    "The Ingress gets no traffic",
+    ({ spec, status }) => (spec?.ingressClassName ?? ownClassName) === ownClassName && !status?.loadBalancer?.ingress,
+  ),
+  missing(kinds.pods, "seLinuxOptions has no effect", (pod) =>
+    hasContext(pod, ({ seLinuxOptions }) => seLinuxOptions !== undefined),
+  ),
+  missing(kinds.pods, "appArmorProfile has no effect", (pod) =>
+    hasContext(pod, ({ appArmorProfile }) => appArmorProfile?.type === "RuntimeDefault"),
+  ),
+];
+
+function hasContext(
+  { spec }: Pod,
+  matches: (context: Pick<SecurityContext, "appArmorProfile" | "seLinuxOptions">) => boolean,
+): boolean {
+  const has = ({ securityContext }: { readonly securityContext?: Parameters<typeof matches>[0] }) =>
+    securityContext !== undefined && matches(securityContext);
+  return spec !== undefined && (has(spec) || spec.containers.some(has) || (spec.initContainers?.some(has) ?? false));
+}
+
+export function reportOf({ part, effect }: UnservedFeature): { readonly reason: string; readonly message: string } {
+  if (part === undefined) return { reason: "FeatureMissing", message: `${effect}: kubun does not have this feature` };
+  const message = `${effect}: the servers run with "--disable ${part}". Remove that flag, or install a program in its place`;
+  return { reason: "FeatureDisabled", message };
+}
