@@ -60,6 +60,7 @@ export async function serveApi(flags: Flags): Promise<void> {
     clientCa: fileOf("client-ca-file"),
   };
   const privateKeyPem = fileOf("service-account-signing-key-file");
+  const hostname = config.bind ?? "127.0.0.1";
   const world = createSystemWorld({ level: config.logLevel });
   const audit = await startAudit({ config, world, parts: new RunningParts(world) });
   const apiServer = await createApiServer({
@@ -75,7 +76,7 @@ export async function serveApi(flags: Flags): Promise<void> {
     },
     serviceCidr: config.serviceCidr,
     nodePortRange: config.nodePorts,
-    advertise: { addresses: [config.bind], port: config.apiPort },
+    advertise: { addresses: [hostname], port: config.apiPort },
     kubelet: createKubeletConnector({ cert: tls.cert, key: tls.key, ca: tls.clientCa }),
     controllerRules: controllerPermissions(),
   });
@@ -86,7 +87,7 @@ export async function serveApi(flags: Flags): Promise<void> {
     clientFor: (name) => localClient(apiServer, { user: controllerUser(name), part: "kube-apiserver" }),
     options: { rootCa: "", clusterCidr: config.podCidr },
   });
-  await listen(apiServer, { hostname: config.bind, port: config.apiPort, tls, log: world.log });
+  await listen(apiServer, { hostname, port: config.apiPort, tls, log: world.log });
 }
 
 function configOf(flags: Flags): NodeConfig {
