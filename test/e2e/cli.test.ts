@@ -89,7 +89,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
       ],
       ["an address of another machine", () => ["--data-dir", elsewhere, "--bind", "9.9.9.9"], /no such address/],
       ["a data directory that is a file", () => ["--data-dir", agentPath], /is not a folder/],
-      ["an unknown runtime", () => ["--runtime", "podman"], /one of embedded, docker, simulated/],
+      ["an unknown runtime", () => ["--runtime", "podman"], /one of embedded, cri, docker, simulated/],
       ["a configuration file that is not there", () => ["--config", join(scratch, "none.yaml")], /does not exist/],
     ];
     for (const [name, args, words] of refusals) {

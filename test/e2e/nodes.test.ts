@@ -25,8 +25,13 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     await first.start();
     const { stdout: token } = await first.cli(["token", "create", "--uses", "2"]);
     await Promise.all(nodes.slice(1).map((node) => node.join(machines[0]!.address, token.trim())));
-    // The other nodes copy the images.
     await Promise.all([buildSelf(first), importBusybox(first)]);
+    // The other nodes copy the images now, because some tests cut the first one off.
+    for (const node of nodes.slice(1)) {
+      const pull = (image: string) => node.cli(["image", "pull", image, "--data-dir", node.dataDirectory]);
+      for (const image of [selfImage, busyboxImage])
+        await eventually(image, async () => (await pull(image)).code === 0, 90_000);
+    }
     await first.must(["apply", "-f", "-"], { stdin: manifests });
     for (const name of ["web", "probe"]) {
       await first.must(["rollout", "status", `deployment/${name}`, "--timeout=60s"]);
