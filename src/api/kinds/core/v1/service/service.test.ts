@@ -244,8 +244,8 @@ describe("updates", () => {
       Object.assign(service.spec, { clusterIPs: ["10.43.0.9"], ipFamilies: ["IPv4"], ipFamilyPolicy: policy });
     expect(check.update(release("SingleStack"), old)).toEqual([]);
     expect(check.update(release("PreferDualStack"), old)).toEqual([
-      "spec.ipFamilyPolicy: Invalid value: \"PreferDualStack\": must be set to 'SingleStack' when releasing the secondary clusterIP",
-      "spec.ipFamilyPolicy: Invalid value: \"PreferDualStack\": must be set to 'SingleStack' when releasing the secondary ipFamily",
+      "spec.ipFamilyPolicy: Invalid value: \"PreferDualStack\": must be 'SingleStack' to release the secondary cluster IP",
+      "spec.ipFamilyPolicy: Invalid value: \"PreferDualStack\": must be 'SingleStack' to release the secondary IP family",
     ]);
   });
 
