@@ -16,6 +16,8 @@ function start(): Promise<unknown> {
       return import("../../src/node/runtime/entry.ts").then((module) => module.runShim(rest));
     case "init":
       return import("../../src/node/runtime/entry.ts").then((module) => module.runInit(rest));
+    case "volume":
+      return import("../../src/node/kubelet/entry.ts").then((module) => module.runOperation(rest));
     case "part":
       return import("../../src/app/processes/entry.ts").then((module) => module.runPart(rest));
     default:

@@ -50,7 +50,7 @@ export {
 export { isSidecar } from "./kinds/core/v1/pod/sidecar.ts";
 export { defineResource, listKindOf, separateStatus, statusSubresource } from "./kinds/resource-definition.ts";
 export * from "./quota/index.ts";
-export { localVolumeDriver } from "./kinds/storage/local-volumes.ts";
+export * from "./kinds/storage/volumes.ts";
 export { formatIndexes, readIndexes } from "./kinds/batch/v1/indexes.ts";
 export { nextTime } from "./kinds/batch/v1/schedule-times.ts";
 export { parseSchedule, type Schedule } from "./kinds/batch/v1/schedule.ts";
@@ -61,6 +61,7 @@ export { selectsDevice } from "./kinds/resource/v1/devicetaintrule.ts";
 export { type Approval, approvalField, approvalOf } from "./kinds/apiextensions/v1/approval.ts";
 export * from "./kinds/columns.ts";
 export { dropGatedFields } from "./kinds/gated-fields.ts";
+export * from "./kinds/default-class.ts";
 export * from "./kinds/validate.ts";
 export * from "./bundled/index.ts";
 export * as kinds from "./kinds/index.ts";

@@ -120,13 +120,14 @@ function nodeAuthorizer(objects: CachedObjects): readonly AuthorizerMode[] {
   const pods = objects.resource({ group: "", resource: "pods" });
   if (podDefinition === undefined || pods === undefined) return [];
   const claims = objects.resource({ group: "", resource: "persistentvolumeclaims" });
+  const volumes = objects.resource({ group: "", resource: "persistentvolumes" });
   const attachments = objects.resource({ group: "storage.k8s.io", resource: "volumeattachments" });
   const slices = objects.resource({ group: "resource.k8s.io", resource: "resourceslices" });
   const ingresses = objects.resource({ group: "networking.k8s.io", resource: "ingresses" });
   const gateways = () => objects.list({ group: gatewayGroup, resource: "gateways" }, "") as readonly Gateway[];
   const grants = () =>
     objects.list({ group: gatewayGroup, resource: "referencegrants" }, "") as readonly ReferenceGrant[];
-  const relations = { podDefinition, pods, claims, attachments, slices, ingresses, gateways, grants };
+  const relations = { podDefinition, pods, claims, volumes, attachments, slices, ingresses, gateways, grants };
   return [createNodeAuthorizer(followNodeRelations(relations))];
 }
 

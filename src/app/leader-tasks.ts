@@ -156,6 +156,7 @@ function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } 
       ...(config.disabled.has("ingress") ? {} : ingressOptions(leader)),
       // With `--api-only`, all objects wait, and their authors know it.
       ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
+      volumeSnapshots: !config.disabled.has("volume-snapshots"),
       certificateSigner: {
         async sign(request, options) {
           if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);

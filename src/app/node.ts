@@ -182,7 +182,7 @@ function checkStore(config: NodeConfig, memberId: number): void {
 }
 
 function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
-  const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogs } = config;
+  const { nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, podLogs, driverDir } = config;
   const dataplane = usesDataplane(config);
   const server = localServer(config);
   const datastore = config.datastore && { datastore: config.datastore.endpoints };
@@ -197,6 +197,7 @@ function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
     dataplane,
     server,
     podLogs,
+    driverDir,
     cluster,
     ...datastore,
   };

@@ -2,7 +2,7 @@
  * The roles and bindings that every cluster has: upstream's under the same names, and a few of kubun. The rules of
  * controllers come from their descriptors.
  */
-import { gatewayGroup, type ResourceDefinition, resources } from "../../api/index.ts";
+import { gatewayGroup, type ResourceDefinition, resources, snapshotGroup } from "../../api/index.ts";
 import type {
   ClusterRole,
   ClusterRoleBinding,
@@ -124,6 +124,7 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
     rule(read, "metrics.k8s.io", "nodes pods"),
     rule(read, "kubun.dev", "servicetraffic"),
     rule(read, gatewayGroup, gatewayKinds),
+    rule(read, snapshotGroup, "volumesnapshots"),
     rule(
       read,
       "extensions",
@@ -137,6 +138,7 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
     rule("impersonate", core, "serviceaccounts"),
     rule(write, "apps", "deployments/rollback"),
     rule(write, gatewayGroup, gatewayKinds),
+    rule(write, snapshotGroup, "volumesnapshots"),
     rule(write, "extensions", `${legacyWorkloads} deployments/rollback`),
   ],
   admin: [rule("create", "authorization.k8s.io", "localsubjectaccessreviews")],

@@ -104,8 +104,10 @@ function related(
 
 const noRelation = (node: string): string => `no relationship found between node '${node}' and this object`;
 
+/** Upstream's kubelet may only get claims, and polls them. Ours watches them, so that volumes grow at once. */
 const checkClaim: Check = (relations, node, attributes) => {
-  if (subresourceOf(attributes) !== "status") return getReferred("persistentvolumeclaims")(relations, node, attributes);
+  if (subresourceOf(attributes) !== "status")
+    return readReferred("persistentvolumeclaims")(relations, node, attributes);
   if (attributes.verb !== "update" && attributes.verb !== "patch") return "can only update status";
   return related(relations, node, "persistentvolumeclaims", attributes);
 };

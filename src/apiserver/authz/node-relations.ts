@@ -1,6 +1,12 @@
 /** Finds the objects that the pods of a node refer to, in the watch cache. Looks only at pods of this node. */
-import { mirrorAnnotation, type Gateway, type ReferenceGrant, type ResourceDefinition } from "../../api/index.ts";
-import type { PersistentVolumeClaim, Pod } from "../../api/types/core.v1.ts";
+import {
+  type Gateway,
+  isBoundTo,
+  mirrorAnnotation,
+  type ReferenceGrant,
+  type ResourceDefinition,
+} from "../../api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../api/types/core.v1.ts";
 import type { Ingress } from "../../api/types/networking.v1.ts";
 import type { ResourceSlice } from "../../api/types/resource.v1.ts";
 import type { VolumeAttachment } from "../../api/types/storage.v1.ts";
@@ -18,6 +24,7 @@ export interface NodeRelationsSource {
   readonly pods: ResourceCache;
   /** Undefined where the cluster does not serve them. */
   readonly claims: ResourceCache | undefined;
+  readonly volumes: ResourceCache | undefined;
   readonly attachments: ResourceCache | undefined;
   readonly slices: ResourceCache | undefined;
   /** Every node serves them, and needs their certificates. */
@@ -27,7 +34,7 @@ export interface NodeRelationsSource {
 }
 
 export function followNodeRelations(source: NodeRelationsSource): NodeRelations {
-  const { podDefinition, pods, claims, attachments, slices, ingresses, gateways, grants } = source;
+  const { podDefinition, pods, claims, volumes, attachments, slices, ingresses, gateways, grants } = source;
   const byNode = pods.indexBy(nodeNameField, nodeNameOf(podDefinition));
   const references = new WeakMap<CacheEntry, PodReferences>();
 
@@ -42,36 +49,45 @@ export function followNodeRelations(source: NodeRelationsSource): NodeRelations 
     }
     return false;
   };
-  /** A pod refers to a volume by the claim that is bound to it. */
-  const isVolumeReferred = (node: string, volume: string): boolean => {
+  /** The volumes that are bound to the claims of the node's pods. */
+  function* volumesOf(node: string): Iterable<PersistentVolume> {
     for (const entry of byNode.get(node)?.values() ?? []) {
-      for (const claim of referencesOf(entry).persistentvolumeclaims) {
-        const stored = claims?.get(objectKey(claims.prefix, { namespace: entry.namespace, name: claim }));
-        if (stored && (decodeStored(stored) as PersistentVolumeClaim).spec?.volumeName === volume) return true;
+      for (const name of referencesOf(entry).persistentvolumeclaims) {
+        const claim = find<PersistentVolumeClaim>(claims, entry.namespace, name);
+        const volume = find<PersistentVolume>(volumes, "", claim?.spec?.volumeName ?? "");
+        if (claim && volume && isBoundTo(volume, claim)) yield volume;
       }
     }
-    return false;
-  };
+  }
+  const isSecretOfVolume = (node: string, namespace: string, name: string): boolean =>
+    [...volumesOf(node)].some(({ spec }) => {
+      const { nodeStageSecretRef, nodePublishSecretRef, nodeExpandSecretRef } = spec?.csi ?? {};
+      const secrets = [nodeStageSecretRef, nodePublishSecretRef, nodeExpandSecretRef];
+      return secrets.some((each) => each?.namespace === namespace && each.name === name);
+    });
   const isCertificate = (namespace: string, name: string): boolean =>
     (ingresses?.list(namespace) ?? []).some((entry) => {
       return secretsOf(decodeStored(entry) as Ingress).some(({ secret }) => secret === name);
     }) || gateways().some((each) => isCertificateOf(each, { list: grants }, { namespace, name }));
   /** Attachments and slices have the node name in their spec. */
-  const isAbout = (node: string, of: ResourceCache | undefined, name: string): boolean => {
-    const stored = of?.get(objectKey(of.prefix, { namespace: "", name }));
-    return stored !== undefined && (decodeStored(stored) as VolumeAttachment | ResourceSlice).spec.nodeName === node;
-  };
+  const isAbout = (node: string, of: ResourceCache | undefined, name: string): boolean =>
+    find<VolumeAttachment | ResourceSlice>(of, "", name)?.spec.nodeName === node;
 
   return {
     refers(node, { plural, namespace, name }) {
-      if (plural === "persistentvolumes") return isVolumeReferred(node, name);
+      if (plural === "persistentvolumes") return [...volumesOf(node)].some(({ metadata }) => metadata.name === name);
       if (plural === "volumeattachments") return isAbout(node, attachments, name);
       if (plural === "resourceslices") return isAbout(node, slices, name);
       if (isReferred(node, plural, namespace, name)) return true;
-      return plural === "secrets" && isCertificate(namespace, name);
+      return plural === "secrets" && (isCertificate(namespace, name) || isSecretOfVolume(node, namespace, name));
     },
     isOnNode: (node, pod) => byNode.get(node)?.has(objectKey(pods.prefix, pod)) ?? false,
   };
+}
+
+function find<T>(cache: ResourceCache | undefined, namespace: string, name: string): T | undefined {
+  const stored = cache?.get(objectKey(cache.prefix, { namespace, name }));
+  return stored && (decodeStored(stored) as T);
 }
 
 /** The kubelet creates mirror pods itself, so their references give it no access. */

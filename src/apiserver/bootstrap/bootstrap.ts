@@ -87,6 +87,7 @@ const priorityClasses: readonly PriorityClass[] = [
 const localClass: StorageClass = {
   metadata: { name: "local", annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
   provisioner: localVolumeDriver,
+  allowVolumeExpansion: true,
   reclaimPolicy: "Delete",
   volumeBindingMode: "WaitForFirstConsumer",
 };

@@ -9,7 +9,7 @@ import { addressAt, cidrsOf, familyOf, isLoopbackIp } from "../../lib/base/index
 import { accessFlags } from "./access-flags.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
-import { dataPaths, defaultDataDirectory, podLogsOf } from "./paths.ts";
+import { dataPaths, defaultDataDirectory, driverDirectoryOf, podLogsOf } from "./paths.ts";
 import * as read from "./read-flag.ts";
 import { podFlags } from "./pod-flags.ts";
 import { resourceFlags } from "./resource-flags.ts";
@@ -22,6 +22,7 @@ export const parts = [
   "controllers",
   "load-balancer",
   "ingress",
+  "volume-snapshots",
   "etcd",
 ] as const;
 /** A node that restarts is silent for some seconds, and must not be replaced. */
@@ -43,7 +44,7 @@ const node = {
   disabled: {
     flag: "--disable <parts>",
     description:
-      "leave out kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress or etcd; several with commas",
+      "leave out kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress, volume-snapshots or etcd; several with commas",
     readList: (texts, flag) => new Set(texts.map((text) => read.choice(...parts).read(text, flag))),
   },
   isApiOnly: {
@@ -96,6 +97,12 @@ const node = {
     flag: "--pod-logs <dir>",
     description: "logs of containers (default: /var/log/pods, unless --data-dir is given)",
     default: (textOf) => podLogsOf(textOf("--data-dir")),
+    read: (text) => resolve(text),
+  },
+  driverDir: {
+    flag: "--driver-dir <dir>",
+    description: "where CSI and DRA drivers find the kubelet (default: /var/lib/kubelet, unless --data-dir is given)",
+    default: (textOf) => driverDirectoryOf(textOf("--data-dir")),
     read: (text) => resolve(text),
   },
   proxyMode: {

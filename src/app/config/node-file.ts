@@ -18,6 +18,8 @@ export interface NodeFile {
   readonly server: string;
   /** The folder of container logs. Absent until the first start after a restore. */
   readonly podLogs?: string;
+  /** CSI drivers mount volumes below it. Absent like `podLogs`. */
+  readonly driverDir?: string;
   /** Addresses of pods on this node, a range of each IP family with a comma. Absent until known, and with the simulated runtime. */
   readonly nodePodCidr?: string;
   readonly cluster: NodeFileCluster;

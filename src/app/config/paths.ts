@@ -11,8 +11,6 @@ export interface DataPaths {
   readonly encryptionKeys: string;
   readonly member: string;
   readonly kubelet: string;
-  /** Device drivers register here. */
-  readonly plugins: string;
   readonly runtime: string;
   readonly network: string;
   readonly dns: string;
@@ -30,10 +28,9 @@ export interface DataPaths {
   readonly node: string;
 }
 
-/** With the default data directory, the agent uses the folder where device drivers expect a kubelet. */
 export const systemDataDirectory = "/var/lib/kubun";
 export const usualPodLogs = "/var/log/pods";
-const usualPlugins = "/var/lib/kubelet/plugins_registry";
+const usualDriverDirectory = "/var/lib/kubelet";
 
 export function dataPaths(root: string): DataPaths {
   return {
@@ -43,7 +40,6 @@ export function dataPaths(root: string): DataPaths {
     encryptionKeys: join(root, "encryption.keys"),
     member: join(root, "member"),
     kubelet: join(root, "kubelet"),
-    plugins: root === systemDataDirectory ? usualPlugins : join(root, "kubelet", "plugins_registry"),
     runtime: join(root, "runtime"),
     network: join(root, "network"),
     dns: join(root, "dns"),
@@ -60,6 +56,10 @@ export function dataPaths(root: string): DataPaths {
 /** With the default data directory, logs are where log collectors look for them. Other nodes keep theirs to themselves. */
 export const podLogsOf = (dataDirectory: string): string =>
   resolve(dataDirectory) === systemDataDirectory ? usualPodLogs : join(resolve(dataDirectory), "kubelet", "logs");
+
+/** With the default data directory, drivers of devices and volumes find the kubelet where their manifests expect it. */
+export const driverDirectoryOf = (dataDirectory: string): string =>
+  resolve(dataDirectory) === systemDataDirectory ? usualDriverDirectory : join(resolve(dataDirectory), "kubelet");
 
 /** `/var/lib/kubun` as root, else below the home directory. */
 export function defaultDataDirectory(): string {

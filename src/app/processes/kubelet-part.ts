@@ -12,7 +12,7 @@ import type { NodeConfig } from "../config/config.ts";
 import type { DataPaths } from "../config/paths.ts";
 import { type ImageCall, type NodeImages, type NodeTls, startImages } from "../parts/images.ts";
 import { PeerRoutes } from "../parts/peer-routes.ts";
-import { createNodeRuntime, type NodeRuntime } from "../parts/runtime.ts";
+import { agentCommand, createNodeRuntime, type NodeRuntime } from "../parts/runtime.ts";
 import { RunningParts } from "../running-parts.ts";
 import { superviseProcess } from "../supervision/supervisor.ts";
 import { kubernetesVersion } from "../version.ts";
@@ -122,10 +122,10 @@ async function startKubelet(
     world,
     client: connectToApi(api.kubelet, "kubelet"),
     runtime: runtime.runtime,
-    host: createLinuxHost({ directory: paths.kubelet }),
+    host: createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() }),
     nodeName: config.nodeName,
     directory: paths.kubelet,
-    pluginDirectory: paths.plugins,
+    driverDirectory: config.driverDir,
     logDirectory: config.podLogs,
     addresses: [
       ...addresses.internal.map((address) => ({ type: "InternalIP" as const, address })),

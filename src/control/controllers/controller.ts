@@ -140,6 +140,8 @@ export interface ControllerOptions {
   readonly loadBalancer?: LoadBalancerOptions;
   /** Absent: the nodes serve no Ingresses and no Gateways. */
   readonly ingress?: IngressOptions;
+  /** The cluster has the VolumeSnapshot API and its controllers. */
+  readonly volumeSnapshots?: boolean;
   /** Absent: hosts of Ingresses get no certificates. */
   readonly hostCertificates?: HostCertificateIssuer;
   /** The parts that `--disable` leaves out, for Events about objects that wait for them. */

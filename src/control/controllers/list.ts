@@ -26,13 +26,20 @@ export { ingressController } from "./ingress/controller.ts";
 export { jobController, jobOrphansController } from "./job/controller.ts";
 export { jobTtlController } from "./job/ttl-controller.ts";
 export { loadBalancerController } from "./load-balancer/controller.ts";
+export { localVolumeController, localVolumeProvisioner } from "./local-volumes/provisioner.ts";
+export { localSnapshotter } from "./local-volumes/snapshotter.ts";
 export { namespaceController } from "./namespace/controller.ts";
 export { taintEvictionController } from "./node/eviction-controller.ts";
 export { nodeIpamController } from "./node/ipam-controller.ts";
 export { nodeLifecycleController } from "./node/lifecycle-controller.ts";
 export { claimBinder, volumeReleaser } from "./persistentvolume/binder.ts";
-export { localVolumeProvisioner, localVolumeRemover } from "./persistentvolume/local-provisioner.ts";
-export { claimProtection, ephemeralClaims, volumeProtection } from "./persistentvolume/protection.ts";
+export { expandController } from "./persistentvolume/expansion.ts";
+export {
+  attributesClassProtection,
+  claimProtection,
+  ephemeralClaims,
+  volumeProtection,
+} from "./persistentvolume/protection.ts";
 export { podGarbageCollector } from "./pod-gc/controller.ts";
 export { disruptionController } from "./poddisruptionbudget/controller.ts";
 export { replicaSetController, replicationController } from "./replicaset/controller.ts";
@@ -50,3 +57,10 @@ export { statefulSetController } from "./statefulset/controller.ts";
 export { storageVersionMigrator } from "./storageversionmigration/controller.ts";
 export { unservedFeaturesController } from "./unserved-features/controller.ts";
 export { validatingAdmissionPolicyController } from "./validatingadmissionpolicy/controller.ts";
+export { attachDetachController, attachedVolumesController } from "./volumeattachment/controller.ts";
+export {
+  snapshotContentController,
+  snapshotController,
+  snapshotSourceController,
+} from "./volumesnapshot/controller.ts";
+export { snapshotDefinitionsController } from "./volumesnapshot/definitions.ts";

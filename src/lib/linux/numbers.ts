@@ -4,6 +4,7 @@ const x64 = {
   read: 0,
   write: 1,
   close: 3,
+  lseek: 8,
   rt_sigaction: 13,
   rt_sigprocmask: 14,
   ioctl: 16,
@@ -37,7 +38,9 @@ const x64 = {
   sethostname: 170,
   setxattr: 188,
   lsetxattr: 189,
+  getxattr: 191,
   lgetxattr: 192,
+  listxattr: 194,
   clock_gettime: 228,
   exit_group: 231,
   waitid: 247,
@@ -66,6 +69,7 @@ const x64 = {
   memfd_create: 319,
   bpf: 321,
   execveat: 322,
+  copy_file_range: 326,
   pidfd_send_signal: 424,
   open_tree: 428,
   move_mount: 429,
@@ -77,6 +81,7 @@ const x64 = {
   openat2: 437,
   pidfd_getfd: 438,
   mount_setattr: 442,
+  quotactl_fd: 443,
 } as const;
 
 export type SystemCall = keyof typeof x64;
@@ -85,6 +90,7 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   read: 63,
   write: 64,
   close: 57,
+  lseek: 62,
   rt_sigaction: 134,
   rt_sigprocmask: 135,
   ioctl: 29,
@@ -118,7 +124,9 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   sethostname: 161,
   setxattr: 5,
   lsetxattr: 6,
+  getxattr: 8,
   lgetxattr: 9,
+  listxattr: 11,
   clock_gettime: 113,
   exit_group: 94,
   waitid: 95,
@@ -147,6 +155,7 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   memfd_create: 279,
   bpf: 280,
   execveat: 281,
+  copy_file_range: 285,
   pidfd_send_signal: 424,
   open_tree: 428,
   move_mount: 429,
@@ -158,6 +167,7 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   openat2: 437,
   pidfd_getfd: 438,
   mount_setattr: 442,
+  quotactl_fd: 443,
 };
 
 export type Architecture = "x64" | "arm64";
@@ -186,12 +196,16 @@ export const MS = {
   NOSUID: 2,
   NODEV: 4,
   NOEXEC: 8,
+  SYNCHRONOUS: 0x10,
   REMOUNT: 0x20,
+  NOATIME: 0x400,
+  NODIRATIME: 0x800,
   BIND: 0x1000,
   REC: 0x4000,
   PRIVATE: 0x40000,
   SLAVE: 0x80000,
   SHARED: 0x100000,
+  RELATIME: 0x200000,
   STRICTATIME: 0x1000000,
 } as const;
 

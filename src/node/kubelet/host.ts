@@ -3,9 +3,11 @@
  * for tests.
  */
 import type { FileSystemUsage, MachineUsage } from "./stats/machine-usage.ts";
+import type { StorageHost } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig } from "../runtime/index.ts";
 
 export interface KubeletHost {
+  readonly storage: StorageHost;
   /** Undefined for a missing file. Reads the first `maxBytes` at most. */
   readFile(path: string, maxBytes?: number): Promise<Uint8Array | undefined>;
   /** Creates missing parents. Replaces the file by a rename, so readers see either the old or the new content. */
@@ -37,8 +39,11 @@ export interface KubeletHost {
    * file of the volume is a symlink through it. Does nothing if contents and modes are unchanged.
    */
   writeVolume(directory: string, files: readonly VolumeFile[], owner: VolumeOwner): Promise<void>;
-  /** Gives a directory tree to the group `gid`, as `fsGroup` demands: group access, and set-group-id directories. */
-  setGroup(directory: string, gid: number): Promise<void>;
+  /**
+   * Gives a directory tree to the group `gid`, as `fsGroup` demands: group access, and set-group-id directories. `policy`:
+   * the pod's `fsGroupChangePolicy`.
+   */
+  setGroup(directory: string, gid: number, policy?: string): Promise<void>;
   /**
    * Resolves `relative` below `root`, and creates a directory if nothing is there. Rejects when a symlink leads out of
    * `root`.

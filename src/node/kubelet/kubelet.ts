@@ -2,7 +2,7 @@
  * The kubelet: runs the containers of this node's pods as the API demands, and reports their status to the API. This
  * file joins the parts. What to do about a pod is decided in pod/plan.ts.
  */
-import { hasResourceClaims, isMirrorPod, mirrorAnnotation } from "../../api/index.ts";
+import { isMirrorPod, mirrorAnnotation } from "../../api/index.ts";
 import type { Node, Pod, Taint } from "../../api/types/core.v1.ts";
 import type { World } from "../../lib/base/index.ts";
 import { type Client, createEventRecorder, createInformer, resourceReferences } from "../../api/client/index.ts";
@@ -10,7 +10,6 @@ import type { DnsConfig, Runtime } from "../runtime/index.ts";
 import { createContainerStarter } from "./containers/container-start.ts";
 import { createPodLogs } from "./containers/pod-logs.ts";
 import { createImageManager, type SharedImages } from "./containers/images.ts";
-import { createPluginCall, type PluginCall } from "./devices/driver-api.ts";
 import { Drivers } from "./devices/drivers.ts";
 import { PreparedClaims } from "./devices/prepared-claims.ts";
 import { createKubeletEvents } from "./events.ts";
@@ -24,6 +23,8 @@ import type { ImagePolicy } from "./eviction/unused-images.ts";
 import type { KubeletHost, Machine } from "./host.ts";
 import { NodeAgent } from "./node/node-agent.ts";
 import type { NodeFacts } from "./node/node-status.ts";
+import { createPluginCall, type PluginCall } from "./plugins/plugin-call.ts";
+import { PluginRegistry } from "./plugins/plugin-registry.ts";
 import { Fences } from "./pod/fences.ts";
 import type { AdmitToNetwork } from "./pod/pod-worker.ts";
 import { PodWorkers } from "./pod/pod-workers.ts";
@@ -38,9 +39,9 @@ import { StaticPods } from "./static/static-pods.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { ProbeCounts } from "./stats/probe-metrics.ts";
 import { createReports } from "./stats/reports.ts";
+import { createStorage } from "./storage/create-storage.ts";
 import { createReferenceCache } from "./volumes/configmaps-and-secrets.ts";
 import { CertificateSources } from "./volumes/certificate-sources.ts";
-import { createClaimVolumes } from "./volumes/persistent-volumes.ts";
 import { createVolumeManager } from "./volumes/volume-manager.ts";
 
 export interface KubeletOptions {
@@ -81,8 +82,8 @@ export interface KubeletOptions {
   readonly moreMetrics?: () => Promise<string>;
   /** Images that were loaded on nodes of the cluster. Default: none. */
   readonly sharedImages?: SharedImages | undefined;
-  /** Drivers of devices register here. Default: `<directory>/plugins_registry`. */
-  readonly pluginDirectory?: string;
+  /** Where drivers of devices and volumes expect the kubelet: they register and mount below it. Default: `directory`. */
+  readonly driverDirectory?: string;
   /** Calls drivers. Default: gRPC over their sockets. */
   readonly callPlugin?: PluginCall;
   /** The folder with the manifests of static pods. Absent: none. */
@@ -167,13 +168,15 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       if (options.sharedImages) unsubscribe.push(options.sharedImages.onLoaded(() => void parts.retryPulls()));
       await parts.eviction.start();
       await devices.load();
-      await drivers.start();
+      await parts.volumePlugins.csi.load();
       await parts.staticPods?.start();
       void parts.shutdown?.start();
       services.start();
       pods.start();
       await Promise.all([nodeAgent.start(), services.synced, pods.synced]);
       if (isStopped) return;
+      // The registration of a CSI driver changes the Node, so that must exist.
+      for (const part of [parts.plugins, drivers, parts.volumePlugins.drivers]) await part.start();
       unsubscribe.push(await followPods(parts));
       await parts.images.start();
       parts.storage.start();
@@ -182,6 +185,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       isStopped = true;
       for (const end of unsubscribe) end();
       for (const part of [parts.eviction, parts.storage, parts.images, parts.certificates, reports]) part.stop();
+      for (const part of [parts.plugins, parts.volumePlugins.drivers]) part.stop();
       for (const part of [workers, drivers, devices, parts.probes, nodeAgent, pods, services, parts.references])
         part.stop();
       for (const part of [parts.staticPods, parts.mirrors, parts.shutdown]) part?.stop();
@@ -196,7 +200,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       ...{ runtime, host: options.host },
       pods: allPods,
       runtimePod: (uid) => runtimeCache.pod(uid),
-      removeLocalVolume: (handle) => parts.claims.remove(handle),
+      localVolumes: parts.volumePlugins.local,
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
       configuration: () => configurationOf({ ...options, podPidsLimit: parts.podPidsLimit() }),
@@ -259,16 +263,30 @@ function createParts(options: KubeletOptions) {
   const onChange = (podUid: string): void => workers.get(podUid)?.referencesChanged();
   const references = createReferenceCache({ world, client, onChange });
   const certificates = new CertificateSources({ world, client, events, nodeName, onChange });
-  const claims = createClaimVolumes({ client, host, directory: `${directory}/volumes` });
-  const volumes = createVolumeManager({ world, client, host, references, certificates, claims, podDirectory });
   const call = options.callPlugin ?? createPluginCall(world);
-  const drivers = new Drivers({
-    ...{ world, client, host, nodeName, call },
-    directory: options.pluginDirectory ?? `${directory}/plugins_registry`,
+  const root = options.driverDirectory ?? directory;
+  const plugins = new PluginRegistry({
+    ...{ world, host, call },
+    directory: `${root}/plugins_registry`,
     onRegistered() {
-      for (const pod of workers.pods) if (hasResourceClaims(pod)) workers.get(pod.metadata.uid)?.referencesChanged();
+      for (const pod of workers.pods) workers.get(pod.metadata.uid)?.referencesChanged();
     },
   });
+  const volumePlugins = createStorage({
+    ...{ world, client, host, events, references, plugins, call, nodeName, root, directory, podDirectory },
+    node: (): Node | undefined => nodeAgent.node,
+    onInUseChanged: (): void => void nodeAgent.refresh(),
+  });
+  const volumes = createVolumeManager({
+    world,
+    client,
+    host,
+    references,
+    certificates,
+    podDirectory,
+    storage: volumePlugins.pods,
+  });
+  const drivers = new Drivers({ world, client, nodeName, plugins });
   const devices = new PreparedClaims({
     ...{ world, client, host, drivers, call },
     directory: `${directory}/resource-claims`,
@@ -299,7 +317,7 @@ function createParts(options: KubeletOptions) {
   });
   const nodeAgent = new NodeAgent({
     ...{ world, client, statusPeriodMs },
-    facts: nodeFacts,
+    facts: async () => ({ ...(await nodeFacts()), volumesInUse: volumePlugins.csi.inUse }),
     leasePeriodMs: options.leasePeriodMs ?? leasePeriodMs,
     leaseDurationSeconds: options.leaseDurationSeconds ?? leaseDurationSeconds,
     onHeartbeat: () => fences.heartbeat(),
@@ -317,6 +335,7 @@ function createParts(options: KubeletOptions) {
     ...{ world, client, runtime, runtimeCache, host, events, probes, volumes, devices, images, references, statuses },
     ...{ names, podsDirectory, podDirectory, facts, startContainer },
     ...{ logRoot, logs, features },
+    podsOfDrivers: () => [...devices.podUids(), ...volumePlugins.csi.podUids()],
     node: () => nodeAgent.node,
     isShuttingDown,
     staticPods: {
@@ -388,15 +407,15 @@ function createParts(options: KubeletOptions) {
   }
 
   return {
-    ...{ readHostInfo, recorder, runtimeCache, pods, services, references, claims, drivers, devices, probes, statuses },
+    ...{ readHostInfo, recorder, runtimeCache, pods, services, references, drivers, devices, probes, statuses },
     ...{ nodeAgent, workers, probeCounts, storage, eviction, certificates, images: imageCollector },
-    ...{ staticPods, mirrors, shutdown },
+    ...{ staticPods, mirrors, shutdown, plugins, volumePlugins },
     async retryPulls() {
       for (const uid of await images.forgetShared()) workers.get(uid)?.imageArrived();
     },
     machine: () => hostInfo?.machine,
     podPidsLimit: () => hostInfo?.podPidsLimit,
-    claimsOf: (pod: Pod) => volumes.claimsOf(pod),
+    claimsOf: (pod: Pod) => volumePlugins.pods.measure(pod),
   };
 }
 

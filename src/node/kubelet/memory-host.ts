@@ -1,5 +1,6 @@
 /** A machine in memory, for tests and simulated nodes. */
 import type { MachineUsage } from "./stats/machine-usage.ts";
+import type { NfsShare } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig } from "../runtime/index.ts";
 import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeFile } from "./host.ts";
 
@@ -8,6 +9,8 @@ export interface MemoryHost extends KubeletHost {
   readonly directories: ReadonlySet<string>;
   /** Files of the volumes, by directory. */
   readonly volumes: ReadonlyMap<string, readonly VolumeFile[]>;
+  /** By mount point. */
+  readonly mounts: ReadonlyMap<string, NfsShare>;
   /** `undefined` removes the file. */
   put(path: string, content: string | undefined): void;
   /** Creates a socket, or replaces it by one with another id. `undefined` removes it. */
@@ -56,6 +59,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
   const files = new Map<string, string>();
   const directories = new Set<string>();
   const volumes = new Map<string, readonly VolumeFile[]>();
+  const mounts = new Map<string, NfsShare>();
   const requests: HttpProbeRequest[] = [];
   const sockets = new Map<string, string>();
   const watchers = new Map<() => void, string>();
@@ -70,6 +74,28 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
   const put = async (path: string, content: Uint8Array | string) => void files.set(path, text(content));
 
   const host: MemoryHost = {
+    mounts,
+    storage: {
+      makeMountPoint: async (path) => void directories.add(path),
+      async removeMountPoint(path) {
+        mounts.delete(path);
+        await host.removeTree(path);
+      },
+      shareMounts: async () => undefined,
+      mountNfs: async (share, target) => void mounts.set(target, share),
+      remoteUsage: async () => testUsage.disk,
+      async prepareLocal(path) {
+        const isNew = !directories.has(path);
+        directories.add(path);
+        return { isNew };
+      },
+      async copyLocal({ from, to }) {
+        directories.add(to);
+        const found = [...files].filter(([path]) => isBelow(path, from));
+        for (const [path, content] of found) files.set(to + path.slice(from.length), content);
+      },
+      removeLocal: (path) => host.removeTree(path),
+    },
     files,
     directories,
     volumes,

@@ -3,7 +3,9 @@ import { expect, test } from "bun:test";
 import type { Pod, PodResourceClaim } from "../../../src/api/types/core.v1.ts";
 import { resourceReferences as resources } from "../../../src/api/client/index.ts";
 import { RpcError } from "../../../src/lib/grpc/index.ts";
-import { driverVersions, getInfo, type PluginCall } from "../../../src/node/kubelet/devices/driver-api.ts";
+import { driverVersions } from "../../../src/node/kubelet/devices/driver-api.ts";
+import type { PluginCall } from "../../../src/node/kubelet/plugins/plugin-call.ts";
+import { getInfo } from "../../../src/node/kubelet/plugins/registration-api.ts";
 import { startKubelet, nodeName } from "./harness.ts";
 
 const driver = "gpu.example.com";

@@ -2,14 +2,12 @@
  * DefaultStorageClass and DefaultIngressClass: claims and Ingresses without a class get the default one, if there is
  * one.
  */
-import { parseTime, type KubeObject, type ResourceName } from "../../../api/index.ts";
-import type { DeepReadonly } from "../../../lib/base/index.ts";
+import { defaultClassOf, defaultStorageClassOf, type ResourceName } from "../../../api/index.ts";
 import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
 import type { Ingress } from "../../../api/types/networking.v1.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
 
 export function defaultStorageClass({ list }: PluginContext): AdmissionPlugin {
-  const beta = "storageclass.beta.kubernetes.io/is-default-class";
   return {
     name: "DefaultStorageClass",
     operations: ["CREATE"],
@@ -21,7 +19,7 @@ export function defaultStorageClass({ list }: PluginContext): AdmissionPlugin {
         spec?.storageClassName !== undefined || metadata.annotations?.[betaClassAnnotation] !== undefined;
       if (spec === undefined || hasClass) return;
       const classes = list({ group: "storage.k8s.io", resource: "storageclasses" }, "");
-      const [newest] = defaultsOf(classes, "storageclass.kubernetes.io/is-default-class", beta);
+      const newest = defaultStorageClassOf(classes);
       if (newest) spec.storageClassName = newest.metadata.name!;
     },
   };
@@ -40,18 +38,8 @@ export function defaultIngressClass({ list }: PluginContext): AdmissionPlugin {
       if (spec === undefined || spec.ingressClassName !== undefined) return;
       if (metadata.annotations?.["kubernetes.io/ingress.class"] !== undefined) return;
       const classes = list({ group: "networking.k8s.io", resource: "ingressclasses" }, "");
-      const [newest] = defaultsOf(classes, "ingressclass.kubernetes.io/is-default-class");
+      const newest = defaultClassOf(classes, "ingressclass.kubernetes.io/is-default-class");
       if (newest) spec.ingressClassName = newest.metadata.name!;
     },
   };
-}
-
-type SharedObject = DeepReadonly<KubeObject>;
-
-/** The newest first, as upstream does when several classes are marked as default. Classes of the same age by name. */
-function defaultsOf(classes: readonly SharedObject[], ...annotations: readonly string[]): readonly SharedObject[] {
-  const age = ({ metadata }: SharedObject) => parseTime(metadata.creationTimestamp) ?? 0;
-  return classes
-    .filter(({ metadata }) => annotations.some((each) => metadata.annotations?.[each] === "true"))
-    .sort((a, b) => age(b) - age(a) || (a.metadata.name! < b.metadata.name! ? -1 : 1));
 }

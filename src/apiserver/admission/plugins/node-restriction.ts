@@ -13,7 +13,7 @@ import {
   workerImagePrefix,
 } from "../../../api/index.ts";
 import type { CertificateSigningRequest, PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import type { Node, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
 import type { ResourceSlice } from "../../../api/types/resource.v1.ts";
 import { nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
@@ -214,6 +214,18 @@ const checkClusterImage: Check = ({ object, old, user }, node) => {
   return object!.metadata.finalizers?.length ? "a worker cannot set finalizers" : undefined;
 };
 
+/** A kubelet reports how the expansion of a volume goes. The phase and all else belong to controllers. */
+const checkClaim: Check = ({ object, old }, node) => {
+  const rest = (claim: KubeObject | undefined) => {
+    const { metadata, spec, status } = (claim ?? { metadata: {} }) as PersistentVolumeClaim;
+    const { capacity: _, conditions: __, allocatedResourceStatuses: ___, ...others } = status ?? {};
+    return [metadata.labels, metadata.annotations, metadata.finalizers, metadata.ownerReferences, spec, others];
+  };
+  return semanticallyEqual(rest(object), rest(old))
+    ? undefined
+    : `node ${quoted(node)} is not allowed to update fields other than status.quantity and status.conditions`;
+};
+
 const kubeletSigners = ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
 
 const checkCertificateRequest: Check = ({ operation, subresource, object, user }) => {
@@ -253,6 +265,7 @@ const checks: Readonly<Record<string, Check>> = {
   "csinodes.storage.k8s.io": ownNamed("CSINode"),
   "leases.coordination.k8s.io": ownNamed("node lease", (namespace) => namespace === "kube-node-lease"),
   nodes: checkNode,
+  persistentvolumeclaims: checkClaim,
   "podcertificaterequests.certificates.k8s.io": checkPodCertificateRequest,
   pods: checkPod,
   "resourceslices.resource.k8s.io": checkSlice,

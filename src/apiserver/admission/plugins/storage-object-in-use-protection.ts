@@ -1,22 +1,23 @@
 /**
- * StorageObjectInUseProtection: claims and volumes get a finalizer, which a controller removes when they are not in
+ * StorageObjectInUseProtection: claims, volumes and VolumeAttributesClasses get a finalizer, which a controller removes when they are not in
  * use.
  */
 import type { AdmissionPlugin } from "../plugin.ts";
 
 const finalizers: Readonly<Record<string, string>> = {
-  persistentvolumeclaims: "kubernetes.io/pvc-protection",
-  persistentvolumes: "kubernetes.io/pv-protection",
+  "/persistentvolumeclaims": "kubernetes.io/pvc-protection",
+  "/persistentvolumes": "kubernetes.io/pv-protection",
+  "storage.k8s.io/volumeattributesclasses": "kubernetes.io/vac-protection",
 };
 
 export const storageObjectInUseProtection: AdmissionPlugin = {
   name: "StorageObjectInUseProtection",
   operations: ["CREATE"],
   matches: ({ definition, subresource }) =>
-    definition.group === "" && definition.plural in finalizers && subresource === "",
+    `${definition.group}/${definition.plural}` in finalizers && subresource === "",
   admit({ definition, object }) {
     const { metadata } = object!;
-    const finalizer = finalizers[definition.plural]!;
+    const finalizer = finalizers[`${definition.group}/${definition.plural}`]!;
     if (!metadata.finalizers?.includes(finalizer)) metadata.finalizers = [...(metadata.finalizers ?? []), finalizer];
   },
 };

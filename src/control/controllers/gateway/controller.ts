@@ -10,13 +10,13 @@ import {
   isReason,
   type KubeObject,
 } from "../../../api/index.ts";
-import { type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
+import { resourceReferences } from "../../../api/client/index.ts";
 import { gatewayController as controllerName, isServedGateway, ownClassName } from "../../../api/routing/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { pairOf } from "../ingress/certificate-secrets.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";
 import { followRouting } from "../shared/routing.ts";
-import { ifFound, writeStatus } from "../shared/writes.ts";
+import { createIfAbsent, ifFound, writeStatus } from "../shared/writes.ts";
 import { OwnAddresses } from "./own-addresses.ts";
 import { newProblems, statusOfClass, statusOfGateway, statusOfRoute } from "./status.ts";
 
@@ -58,17 +58,11 @@ export const gatewayController: ControllerDescriptor = {
     let hasClass = false;
 
     async function createClass(): Promise<void> {
-      await createIfAbsent(gatewayResources.classes, { metadata: { name: ownClassName }, spec: { controllerName } });
+      await createIfAbsent(client, gatewayResources.classes, {
+        metadata: { name: ownClassName },
+        spec: { controllerName },
+      });
       hasClass = true;
-    }
-
-    /** Definitions that a user has installed stay. */
-    async function createIfAbsent<T extends KubeObject>(resource: ResourceReference<T>, object: T): Promise<void> {
-      try {
-        await client.create(resource, object);
-      } catch (error) {
-        if (!isReason(error, "AlreadyExists")) throw error;
-      }
     }
 
     async function judgeSecrets(found: Iterable<Gateway>): Promise<void> {
@@ -114,7 +108,9 @@ export const gatewayController: ControllerDescriptor = {
             await createClass();
           } catch (error) {
             if (!isReason(error, "NotFound")) throw error;
-            for (const each of gatewayDefinitions()) await createIfAbsent(resources.customResourceDefinitions, each);
+            // Definitions that a user has installed stay.
+            for (const each of gatewayDefinitions())
+              await createIfAbsent(client, resources.customResourceDefinitions, each);
             return { requeueAfterMs: definitionsMs };
           }
         }

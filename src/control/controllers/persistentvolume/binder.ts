@@ -2,7 +2,7 @@
  * Binds PersistentVolumeClaims and PersistentVolumes to each other, and releases volumes whose claim is gone. The
  * volume is written first: its `claimRef` decides, so two claims never get the same volume.
  */
-import { keyOf, semanticallyEqual } from "../../../api/index.ts";
+import { defaultStorageClassOf, keyOf, semanticallyEqual } from "../../../api/index.ts";
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -16,8 +16,10 @@ import {
   bindCompletedAnnotation,
   boundByControllerAnnotation,
   classNameOf,
+  copyFromAnnotation,
   findVolume,
   isFor,
+  mismatchOf,
   provisionerAnnotations,
   referenceToClaim,
   selectedNodeAnnotation,
@@ -54,17 +56,24 @@ export const claimBinder = defineController({
     const classes = informers.informer(classResource);
 
     async function bind(claim: PersistentVolumeClaim, volume: PersistentVolume): Promise<void> {
+      if (volume.metadata.annotations?.[copyFromAnnotation]) return;
       const taken = volume.spec?.claimRef?.uid ? volume : await take(claim, volume);
-      const { annotations } = claim.metadata;
-      const next = {
-        ...claim,
-        metadata: {
-          ...claim.metadata,
-          annotations: { ...annotations, [bindCompletedAnnotation]: "yes", [boundByControllerAnnotation]: "yes" },
-        },
-        spec: { ...claim.spec, volumeName: taken.metadata.name! },
+      const isComplete = claim.spec?.volumeName && claim.metadata.annotations?.[bindCompletedAnnotation];
+      const bound = isComplete ? claim : await complete(claim, taken);
+      const { accessModes, capacity, volumeAttributesClassName } = taken.spec!;
+      // Later changes are reported by the resizer and the kubelet, when they have taken effect.
+      const first = { capacity, currentVolumeAttributesClassName: volumeAttributesClassName };
+      await setStatus(bound, { phase: "Bound", accessModes, ...(bound.status?.phase === "Bound" ? {} : first) });
+    }
+
+    function complete(claim: PersistentVolumeClaim, volume: PersistentVolume): Promise<PersistentVolumeClaim> {
+      const annotations = {
+        ...claim.metadata.annotations,
+        [bindCompletedAnnotation]: "yes",
+        ...(claim.spec?.volumeName ? {} : { [boundByControllerAnnotation]: "yes" }),
       };
-      await updateBound(await client.update(claimResource, next), taken);
+      const spec = { ...claim.spec, volumeName: volume.metadata.name! };
+      return client.update(claimResource, { ...claim, metadata: { ...claim.metadata, annotations }, spec });
     }
 
     function take(claim: PersistentVolumeClaim, volume: PersistentVolume): Promise<PersistentVolume> {
@@ -90,15 +99,15 @@ export const claimBinder = defineController({
         recorder.event(claim, { type: "Warning", reason: "ClaimLost", message });
         return setStatus(claim, { phase: "Lost" });
       }
-      if (!volume.spec?.claimRef) return updateBound(claim, await take(claim, volume));
-      if (!isFor(volume, claim)) {
-        const { namespace, name: other } = volume.spec.claimRef;
-        const message = `volume "${name}" already bound to a different claim: ${namespace}/${other}`;
-        return report(claim, "FailedBinding", message);
+      if (!volume.spec?.claimRef) {
+        const mismatch = claim.status?.phase === "Bound" ? undefined : mismatchOf(volume, claim);
+        if (mismatch === undefined) return bind(claim, volume);
+        const message = `Cannot bind to requested volume "${name}": ${mismatch}`;
+        return recorder.event(claim, { type: "Warning", reason: "VolumeMismatch", message });
       }
-      const taken = volume.spec.claimRef.uid ? volume : await take(claim, volume);
-      const { accessModes, capacity } = taken.spec!;
-      await setStatus(claim, { phase: "Bound", accessModes, capacity });
+      if (isFor(volume, claim)) return bind(claim, volume);
+      // The name of the other claim is not told: it may belong to another tenant.
+      report(claim, "FailedBinding", `volume "${name}" already bound to a different claim.`);
     }
 
     async function requestVolume(claim: PersistentVolumeClaim, provisioner: string | undefined): Promise<void> {
@@ -126,16 +135,23 @@ export const claimBinder = defineController({
     /** A volume without a claim may suit any claim that has no volume. */
     const keysForVolume = (volume: PersistentVolume): string[] => {
       const reference = volume.spec?.claimRef;
-      if (reference) return [`${reference.namespace}/${reference.name}`];
-      return [...claims.list()].filter((claim) => !claim.spec?.volumeName).map(keyOf);
+      return reference ? [`${reference.namespace}/${reference.name}`] : unboundKeys();
     };
+    const unboundKeys = () => [...claims.list()].filter(({ status }) => status?.phase !== "Bound").map(keyOf);
 
     return {
-      watches: [watch(volumes, keysForVolume)],
+      watches: [watch(volumes, keysForVolume), watch(classes, unboundKeys)],
       async reconcile(claim) {
         if (claim.metadata.deletionTimestamp) return;
         const name = claim.spec?.volumeName;
         if (name) return updateBound(claim, volumes.get(name));
+        const hasClass = claim.spec?.storageClassName !== undefined || classNameOf(claim) !== "";
+        const fallback = hasClass ? undefined : defaultStorageClassOf([...classes.list()]);
+        if (fallback) {
+          // The claim is older than the default class (KEP-3333).
+          const spec = { ...claim.spec, storageClassName: fallback.metadata.name! };
+          return void (await client.update(claimResource, { ...claim, spec }));
+        }
         const storageClass = classes.get(classNameOf(claim));
         const isWaiting =
           storageClass?.volumeBindingMode === "WaitForFirstConsumer" &&
@@ -164,21 +180,26 @@ export const volumeReleaser = defineController({
       spec?.claimRef ? [`${spec.claimRef.namespace}/${spec.claimRef.name}`] : [],
     );
 
-    async function phaseOf({ spec }: PersistentVolume): Promise<NonNullable<PersistentVolumeStatus["phase"]>> {
+    async function phaseOf({
+      metadata,
+      spec,
+    }: PersistentVolume): Promise<NonNullable<PersistentVolumeStatus["phase"]>> {
       const { namespace, name = "", uid } = spec?.claimRef ?? {};
       // A name without a uid reserves the volume for a claim that does not exist yet.
       if (!uid) return "Available";
-      if (claims.get(`${namespace}/${name}`)?.metadata.uid === uid) return "Bound";
+      // A provisioner may have made the volume for a claim that has got another one in the meantime.
+      const isOwner = (claim: PersistentVolumeClaim | undefined) =>
+        claim?.metadata.uid === uid && (claim.spec?.volumeName || metadata.name) === metadata.name;
+      if (isOwner(claims.get(`${namespace}/${name}`))) return "Bound";
       // A released volume never becomes bound again, and its data may be deleted. So the API server decides, not the
       // informer.
-      const claim = await ifFound(client.get(claimResource, { name, namespace }));
-      return claim?.metadata.uid === uid ? "Bound" : "Released";
+      return isOwner(await ifFound(client.get(claimResource, { name, namespace }))) ? "Bound" : "Released";
     }
 
     return {
       watches: [watch(claims, (claim) => volumes.byIndex(byClaim, keyOf(claim)).map(keyOf))],
       async reconcile(volume) {
-        if (volume.metadata.deletionTimestamp) return;
+        // Also for a deleted volume: its finalizers wait for the phase.
         const phase = await phaseOf(volume);
         await writeStatus(client, volumeResource, volume, { ...volume.status, phase });
       },

@@ -16,6 +16,8 @@ export const provisionerAnnotations = [
   "volume.kubernetes.io/storage-provisioner",
   "volume.beta.kubernetes.io/storage-provisioner",
 ] as const;
+/** On a local volume that is not filled yet: `<kind>/<handle>` of what it is copied from. Its claim is not bound before. */
+export const copyFromAnnotation = "local.kubun.dev/copy-from";
 const betaClassAnnotation = "volume.beta.kubernetes.io/storage-class";
 
 /** Empty if the claim wants no class. */
@@ -51,13 +53,23 @@ export function findVolume(
 }
 
 export function accepts(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
-  const { accessModes = [], resources, selector, volumeMode = "Filesystem" } = claim.spec ?? {};
-  if (classNameOf(volume) !== classNameOf(claim) || (volume.spec?.volumeMode ?? "Filesystem") !== volumeMode)
-    return false;
-  if (!accessModes.every((mode) => volume.spec?.accessModes?.includes(mode))) return false;
+  const selector = claim.spec?.selector;
   if (selector && !selectorMatches(selectorFromLabelSelector(selector), volume.metadata.labels)) return false;
+  return mismatchOf(volume, claim) === undefined;
+}
+
+/** Why the claim cannot have the volume, even if it names it. */
+export function mismatchOf(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
+  const { accessModes = [], resources, volumeMode = "Filesystem", volumeAttributesClassName = "" } = claim.spec ?? {};
   const wanted = tryParseQuantity(resources?.requests?.["storage"] ?? "0") ?? zeroQuantity;
-  return compareQuantities(sizeOf(volume), wanted) >= 0;
+  if (volume.metadata.deletionTimestamp) return "the volume is marked for deletion";
+  if (compareQuantities(sizeOf(volume), wanted) < 0) return "requested PV is too small";
+  if (classNameOf(volume) !== classNameOf(claim)) return "storageClassName does not match";
+  if ((volume.spec?.volumeAttributesClassName ?? "") !== volumeAttributesClassName) {
+    return "volumeAttributesClassName does not match";
+  }
+  if ((volume.spec?.volumeMode ?? "Filesystem") !== volumeMode) return "incompatible volumeMode";
+  return accessModes.every((mode) => volume.spec?.accessModes?.includes(mode)) ? undefined : "incompatible accessMode";
 }
 
 const sizeOf = ({ spec }: PersistentVolume) => tryParseQuantity(spec?.capacity?.["storage"] ?? "0") ?? zeroQuantity;

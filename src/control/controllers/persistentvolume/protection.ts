@@ -3,21 +3,23 @@
  * to each, and these controllers remove it when the object is no longer used.
  */
 import { isReason, keyOf, type KubeObject } from "../../../api/index.ts";
-import type { PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
 import { resourceReferences } from "../../../api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { isPodTerminal } from "../shared/pods.ts";
+import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
 import { removeFinalizer } from "../shared/writes.ts";
 
 const {
   persistentVolumeClaims: claimResource,
   persistentVolumes: volumeResource,
   pods: podResource,
+  volumeAttributesClasses: classResource,
 } = resourceReferences;
 
 const claimFinalizer = "kubernetes.io/pvc-protection";
 const volumeFinalizer = "kubernetes.io/pv-protection";
-const byClaim = "claim";
+const classFinalizer = "kubernetes.io/vac-protection";
+const byAttributesClass = "attributesClass";
 
 export const claimProtection = defineController({
   name: "pvc-protection-controller",
@@ -56,22 +58,42 @@ export const volumeProtection = defineController({
   }),
 });
 
+export const attributesClassProtection = defineController({
+  name: "volumeattributesclass-protection-controller",
+  for: classResource,
+  concurrency: 1,
+  permissions: [{ apiGroups: ["storage.k8s.io"], resources: ["volumeattributesclasses"], verbs: ["patch"] }],
+  setUp({ client, informers }) {
+    const claims = informers.informer(claimResource);
+    const volumes = informers.informer(volumeResource);
+    claims.addIndex(byAttributesClass, classesOfClaim);
+    volumes.addIndex(byAttributesClass, classesOfVolume);
+    return {
+      watches: [watch(claims, classesOfClaim), watch(volumes, classesOfVolume)],
+      async reconcile(object, name) {
+        const isUsed = [claims, volumes].some((each) => each.byIndex(byAttributesClass, name).length > 0);
+        if (!isDeletionBlocked(object, classFinalizer) || isUsed) return;
+        await removeFinalizer(client, classResource, object, classFinalizer);
+      },
+    };
+  },
+});
+
+const classesOfVolume = ({ spec }: PersistentVolume): readonly string[] =>
+  spec?.volumeAttributesClassName ? [spec.volumeAttributesClassName] : [];
+
+const classesOfClaim = ({ spec, status }: PersistentVolumeClaim): readonly string[] =>
+  [
+    spec?.volumeAttributesClassName,
+    status?.currentVolumeAttributesClassName,
+    status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
+  ].flatMap((name) => name || []);
+
 const isDeletionBlocked = ({ metadata }: KubeObject, finalizer: string): boolean =>
   metadata.deletionTimestamp !== undefined && (metadata.finalizers?.includes(finalizer) ?? false);
 
 /** A pod that has no node yet waits for its claim, and does not use it. */
 const isUsing = (pod: Pod): boolean => Boolean(pod.spec?.nodeName) && !isPodTerminal(pod);
-
-const none: readonly string[] = [];
-
-export function claimKeysOf({ metadata, spec }: Pod): readonly string[] {
-  // Called for every pod, and most pods have no claims.
-  if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;
-  return spec.volumes.flatMap(({ name, persistentVolumeClaim, ephemeral }) => {
-    const claim = persistentVolumeClaim?.claimName ?? (ephemeral ? `${metadata.name}-${name}` : undefined);
-    return claim ? [`${metadata.namespace}/${claim}`] : [];
-  });
-}
 
 /** Creates the claims for `volumes[].ephemeral`, which are deleted with their pod. */
 export const ephemeralClaims = defineController({

@@ -70,3 +70,18 @@ export function indexPods(pods: Informer<Pod>): Informer<Pod> {
   pods.addIndex(byNodeName, nodeNameIndex);
   return pods;
 }
+
+/** Index of pods by `claimKeysOf`. */
+export const byClaim = "claim";
+
+const none: readonly string[] = [];
+
+/** `namespace/name` of the PersistentVolumeClaims of the pod. */
+export function claimKeysOf({ metadata, spec }: Pod): readonly string[] {
+  // Called for every pod, and most pods have no claims.
+  if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;
+  return spec.volumes.flatMap(({ name, persistentVolumeClaim, ephemeral }) => {
+    const claim = persistentVolumeClaim?.claimName ?? (ephemeral ? `${metadata.name}-${name}` : undefined);
+    return claim ? [`${metadata.namespace}/${claim}`] : [];
+  });
+}

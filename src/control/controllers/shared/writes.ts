@@ -5,15 +5,7 @@
 import { isReason, semanticallyEqual, type KubeObject } from "../../../api/index.ts";
 import type { Client, DeleteOptions, ResourceReference } from "../../../api/client/index.ts";
 
-/** Undefined when the object does not exist. */
-export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
-  try {
-    return await request;
-  } catch (error) {
-    if (isReason(error, "NotFound")) return undefined;
-    throw error;
-  }
-}
+export { ifFound } from "../../../api/client/index.ts";
 
 /** Undefined when the object has changed since it was read, or is gone. */
 export async function unlessChanged<T>(write: Promise<T>): Promise<T | undefined> {
@@ -46,17 +38,56 @@ export function deleteObject<T extends KubeObject>(
   return unlessChanged(client.delete(resource, { name, namespace }, { preconditions: { uid }, ...options }));
 }
 
+/** False: an object of that name exists already, and stays as it is. */
+export async function createIfAbsent<T extends KubeObject>(
+  client: Client,
+  resource: ResourceReference<T>,
+  object: T,
+): Promise<boolean> {
+  try {
+    await client.create(resource, object);
+    return true;
+  } catch (error) {
+    if (isReason(error, "AlreadyExists")) return false;
+    throw error;
+  }
+}
+
+/** Resolves with the object as it then is; undefined when it has changed since it was read, or is gone. */
+export async function addFinalizer<T extends KubeObject>(
+  client: Client,
+  resource: ResourceReference<T>,
+  object: T,
+  finalizer: string,
+): Promise<T | undefined> {
+  const { finalizers = [] } = object.metadata;
+  return finalizers.includes(finalizer)
+    ? object
+    : writeFinalizers(client, resource, object, [...finalizers, finalizer]);
+}
+
+/** Resolves like `addFinalizer`. */
+export async function removeFinalizer<T extends KubeObject>(
+  client: Client,
+  resource: ResourceReference<T>,
+  object: T,
+  finalizer: string,
+): Promise<T | undefined> {
+  const { finalizers = [] } = object.metadata;
+  const others = finalizers.filter((each) => each !== finalizer);
+  return finalizers.includes(finalizer) ? writeFinalizers(client, resource, object, others) : object;
+}
+
 /**
  * The version in the patch makes the replacement of the whole list safe: after another change the server refuses it.
  */
-export function removeFinalizer<T extends KubeObject>(
+function writeFinalizers<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,
   { metadata }: T,
-  finalizer: string,
+  finalizers: readonly string[],
 ): Promise<T | undefined> {
   const { name = "", namespace, uid, resourceVersion } = metadata;
-  const finalizers = (metadata.finalizers ?? []).filter((each) => each !== finalizer);
   const patch = { metadata: { uid, resourceVersion, finalizers } };
   return unlessChanged(client.patch(resource, { name, namespace }, patch, { type: "merge" }));
 }

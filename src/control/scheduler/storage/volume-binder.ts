@@ -3,7 +3,13 @@
  * one is to be provisioned, and waits until the controllers have done so. Decisions see these choices before the API
  * shows them.
  */
-import { resourceReferences, type Client, type Informer, type InformerSet } from "../../../api/client/index.ts";
+import {
+  compareResourceVersions,
+  resourceReferences,
+  type Client,
+  type Informer,
+  type InformerSet,
+} from "../../../api/client/index.ts";
 import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
 import type { CSINode } from "../../../api/types/storage.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
@@ -11,7 +17,7 @@ import { InformerWaits } from "../state/informer-waits.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { isBound, selectedNode, type StorageLister } from "./claims.ts";
-import { volumePlanner, type VolumePlan } from "./volume-plan.ts";
+import { reachOf, volumePlanner, type VolumePlan } from "./volume-plan.ts";
 
 /** Upstream's bindTimeoutSeconds. */
 const bindTimeoutMs = 600_000;
@@ -53,14 +59,25 @@ export class VolumeBinder {
 
   /** Resolves when all claims of the pod are bound. */
   async bind({ claims: keys }: PodInfo, node: NodeInfo, plan: VolumePlan): Promise<void> {
-    await writePlan(this.#client, plan, node.name);
+    const written = await writePlan(this.#client, plan, node.name);
     const check = () => {
       const current = keys.map((key) => this.#claims.get(key));
       if (current.includes(undefined)) throw new Error("a claim of the pod has been deleted");
+      const refused = written.find((claim) => isRefused(claim, this.#claims.get(keyOf(claim))!));
+      if (refused) throw new Error(`provisioning failed for PVC ${JSON.stringify(refused.metadata.name)}`);
       return current.every((claim) => isBound(claim!));
     };
     const timeout = "binding volumes: timed out";
     await this.#waits.until(this.#claims, { check, timeoutMs: bindTimeoutMs, timeout });
+    // A provisioner can put a volume elsewhere: a clone lies beside its source.
+    for (const claim of written) {
+      const name = this.#claims.get(keyOf(claim))?.spec?.volumeName ?? "";
+      const volume =
+        this.lister.volume(name) ?? (await this.#client.get(resourceReferences.persistentVolumes, { name }));
+      if (reachOf(volume)?.(node.node!) === false) {
+        throw new Error(`pv ${JSON.stringify(name)} node affinity doesn't match node ${JSON.stringify(node.name)}`);
+      }
+    }
   }
 
   /** To be called after `bind`, or if the pod is not bound. From now on only the API's objects count. */
@@ -120,7 +137,18 @@ function storageLister(
   };
 }
 
-async function writePlan(client: Client, { bindings, provisions }: VolumePlan, nodeName: string): Promise<void> {
+/** A provisioner that has no room on the selected node removes the annotation, so that another node is chosen. */
+function isRefused(written: PersistentVolumeClaim, current: PersistentVolumeClaim): boolean {
+  const isNewer = compareResourceVersions(current.metadata.resourceVersion!, written.metadata.resourceVersion!) > 0;
+  return isNewer && !current.spec?.volumeName && current.metadata.annotations?.[selectedNode] === undefined;
+}
+
+/** Resolves with the claims whose volumes are to be provisioned. */
+async function writePlan(
+  client: Client,
+  { bindings, provisions }: VolumePlan,
+  nodeName: string,
+): Promise<readonly PersistentVolumeClaim[]> {
   const how = { type: "merge" } as const;
   const bound = bindings.map(({ claim, volume }) => {
     const { namespace, name, uid, resourceVersion } = claim.metadata;
@@ -133,7 +161,8 @@ async function writePlan(client: Client, { bindings, provisions }: VolumePlan, n
     const patch = { metadata: { uid, annotations: { [selectedNode]: nodeName } } };
     return client.patch(resourceReferences.persistentVolumeClaims, { namespace, name: name! }, patch, how);
   });
-  await Promise.all([...bound, ...selected]);
+  const [claims] = await Promise.all([Promise.all(selected), ...bound]);
+  return claims;
 }
 
 function leastAttachable(driver: string, csiNodes: Iterable<CSINode>): number {

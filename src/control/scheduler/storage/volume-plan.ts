@@ -152,7 +152,7 @@ function compareCandidates(a: SizedVolume, b: SizedVolume): number {
 const reaches = new WeakMap<PersistentVolume, { readonly test: NodeTest | undefined }>();
 
 /** Tests whether a node can use the volume; undefined if all can. */
-function reachOf(volume: PersistentVolume): NodeTest | undefined {
+export function reachOf(volume: PersistentVolume): NodeTest | undefined {
   let known = reaches.get(volume);
   if (!known) {
     const required = volume.spec?.nodeAffinity?.required;

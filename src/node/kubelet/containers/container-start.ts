@@ -155,7 +155,8 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       files: await readEnvFiles(host, container, (name) => volumes.directoryOf(pod, name)),
     });
     const imageMounts = imageVolumeMountsOf(pod, container).map((each) => imageMountOf(each, env));
-    const injection = await options.devices.injectionFor(pod, container);
+    const claimed = await options.devices.injectionFor(pod, container);
+    const injection = { ...claimed, devices: [...claimed.devices, ...volumes.devicesOf(pod, container)] };
     const own = [...(await volumes.mountsOf(pod, container, env, features)), ...injection.mounts];
     const mounts = [...own, ...(await kubeletMounts(request, own))];
     const nodeMemoryBytes = options.nodeMemoryBytes();

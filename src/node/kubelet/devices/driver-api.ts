@@ -1,37 +1,6 @@
-/** The gRPC interfaces of DRA drivers and of their registration (k8s.io/kubelet: pluginregistration, dra/v1). */
-import type { World } from "../../../lib/base/index.ts";
-import {
-  bool,
-  callSocket,
-  list,
-  message,
-  nested,
-  string,
-  strings,
-  type ClientMethod,
-  type Init,
-  type MessageOf,
-} from "../../../lib/grpc/index.ts";
-
-const registration = "/pluginregistration.Registration";
-
-const Empty = message({});
-
-const PluginInfo = message({ type: string(1), name: string(2), endpoint: string(3), supportedVersions: strings(4) });
-
-export const getInfo: ClientMethod<MessageOf<typeof Empty>, MessageOf<typeof PluginInfo>> = {
-  path: `${registration}/GetInfo`,
-  request: Empty,
-  response: PluginInfo,
-};
-
-const RegistrationStatus = message({ isRegistered: bool(1), error: string(2) });
-
-export const notifyRegistrationStatus: ClientMethod<MessageOf<typeof RegistrationStatus>, MessageOf<typeof Empty>> = {
-  path: `${registration}/NotifyRegistrationStatus`,
-  request: RegistrationStatus,
-  response: Empty,
-};
+/** The gRPC interface of DRA drivers (k8s.io/kubelet: dra/v1). */
+import { list, message, type MessageOf, nested, string, strings } from "../../../lib/grpc/index.ts";
+import type { PluginMethod } from "../plugins/plugin-call.ts";
 
 const Claim = message({ namespace: string(1), uid: string(2), name: string(3) });
 const ClaimsRequest = message({ claims: list(1, () => Claim) });
@@ -57,15 +26,23 @@ const UnprepareResponse = message({
 
 /** The messages of both versions are the same. */
 export interface DriverMethods {
-  readonly prepare: ClientMethod<ClaimsRequest, MessageOf<typeof PrepareResponse>>;
-  readonly unprepare: ClientMethod<ClaimsRequest, MessageOf<typeof UnprepareResponse>>;
+  readonly prepare: PluginMethod<ClaimsRequest, MessageOf<typeof PrepareResponse>>;
+  readonly unprepare: PluginMethod<ClaimsRequest, MessageOf<typeof UnprepareResponse>>;
 }
+
+/** To prepare a device may take long: it may have to be programmed. */
+const timeoutMs = 45_000;
 
 const methodsOf = (version: string): DriverMethods => {
   const service = `/k8s.io.kubelet.pkg.apis.dra.${version}.DRAPlugin`;
   return {
-    prepare: { path: `${service}/NodePrepareResources`, request: ClaimsRequest, response: PrepareResponse },
-    unprepare: { path: `${service}/NodeUnprepareResources`, request: ClaimsRequest, response: UnprepareResponse },
+    prepare: { path: `${service}/NodePrepareResources`, request: ClaimsRequest, response: PrepareResponse, timeoutMs },
+    unprepare: {
+      path: `${service}/NodeUnprepareResources`,
+      request: ClaimsRequest,
+      response: UnprepareResponse,
+      timeoutMs,
+    },
   };
 };
 
@@ -74,21 +51,3 @@ export const driverVersions: ReadonlyMap<string, DriverMethods> = new Map([
   ["v1.DRAPlugin", methodsOf("v1")],
   ["v1beta1.DRAPlugin", methodsOf("v1beta1")],
 ]);
-
-/** One call to the plugin that listens on the socket. Rejects with an RpcError, or when no plugin listens. */
-export type PluginCall = <Request, Response>(
-  path: string,
-  method: ClientMethod<Request, Response>,
-  request: Init<Request>,
-) => Promise<Response>;
-
-const introductionMs = 10_000;
-/** To prepare a device may take long: it may have to be programmed. */
-const callTimeoutMs = 45_000;
-
-export function createPluginCall(world: World): PluginCall {
-  return (path, method, request) => {
-    const timeoutMs = method.path.startsWith(registration) ? introductionMs : callTimeoutMs;
-    return callSocket(world, { path, timeoutMs }, method, request);
-  };
-}

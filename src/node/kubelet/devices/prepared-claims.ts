@@ -8,9 +8,10 @@ import type { Container, Pod } from "../../../api/types/core.v1.ts";
 import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
 import { KeyedLock, type World } from "../../../lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
+import type { PluginCall } from "../plugins/plugin-call.ts";
 import { type DeviceInjection, injectDevices, nothingInjected, readCdiSpecs } from "./cdi.ts";
 import { type ClaimRecord, ClaimRecords } from "./claim-records.ts";
-import type { PluginCall, PreparedDevice } from "./driver-api.ts";
+import type { PreparedDevice } from "./driver-api.ts";
 import type { Driver, Drivers } from "./drivers.ts";
 
 export class DevicesError extends Error {

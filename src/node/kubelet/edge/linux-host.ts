@@ -1,5 +1,5 @@
 /** KubeletHost on Linux: files, mounts, facts about the machine, and connections of probes. */
-import { measureDiskUsage, mount, mountPoints, unmountTree } from "../../../lib/linux/edge/index.ts";
+import { measureDiskUsage, mount, mountPointsBelow, unmountTree } from "../../../lib/linux/edge/index.ts";
 import { constants, watch } from "node:fs";
 import {
   chmod,
@@ -26,13 +26,19 @@ import { writeAtomicVolume } from "./atomic-volume.ts";
 import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
 import { readFileSystem, readMachineUsage } from "./machine-usage.ts";
 import { openBelow } from "./open-below.ts";
+import { createStorageHost } from "./storage/storage-host.ts";
 
 const directoryOnly = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** O_PATH: refers to a file of any type, links included, without opening it. */
 const pathOnly = 0o10000000 | constants.O_NOFOLLOW;
 
-export function createLinuxHost(options: { readonly directory: string }): KubeletHost {
+/** `agentCommand`: see `createStorageHost`. */
+export function createLinuxHost(options: {
+  readonly directory: string;
+  readonly agentCommand?: readonly string[];
+}): KubeletHost {
   return {
+    storage: createStorageHost(options.agentCommand),
     async readFile(path, maxBytes) {
       if (maxBytes === undefined) return readFile(path).catch(undefinedIfMissing);
       const file = await open(path).catch(undefinedIfMissing);
@@ -94,13 +100,16 @@ export function createLinuxHost(options: { readonly directory: string }): Kubele
     },
     diskUsage: measureDiskUsage,
     async mountTmpfs(path, { sizeBytes }) {
-      if ((await mountPoints()).includes(path)) return;
+      if ((await mountPointsBelow(path)).length > 0) return;
       const data = sizeBytes > 0 ? `mode=777,size=${sizeBytes}` : "mode=777";
       mount({ source: "tmpfs", target: path, type: "tmpfs", data });
       await chmod(path, 0o777);
     },
     writeVolume: writeAtomicVolume,
-    setGroup,
+    async setGroup(path, gid, policy) {
+      const top = policy === "OnRootMismatch" ? await stat(path) : undefined;
+      if (top?.gid !== gid || (top.mode & groupMode) !== groupMode) await setGroup(path, gid);
+    },
     resolveBelow,
     prepareHostPath,
     resolvConf,
@@ -120,6 +129,7 @@ function undefinedIfMissing(error: NodeJS.ErrnoException): undefined {
 
 /** Each level of a directory tree keeps a descriptor open. */
 const nestingMax = 500;
+const groupMode = 0o2770;
 
 /**
  * fsGroup: the group owns the whole tree, may read and write it, and will own new files there. Containers may change
@@ -134,11 +144,10 @@ async function setGroup(path: string, gid: number, depth = 0): Promise<void> {
     const self = `/proc/self/fd/${file.fd}`;
     const info = await file.stat();
     if (info.isSymbolicLink()) return;
+    // A directory comes after its content, so that `OnRootMismatch` never skips a tree that is half done.
+    if (info.isDirectory()) for (const name of await readdir(self)) await setGroup(`${self}/${name}`, gid, depth + 1);
     await chown(self, info.uid, gid);
-    const mode = info.mode & 0o7777;
-    if (!info.isDirectory()) return await chmod(self, mode | 0o660);
-    await chmod(self, mode | 0o2770);
-    for (const name of await readdir(self)) await setGroup(`${self}/${name}`, gid, depth + 1);
+    await chmod(self, (info.mode & 0o7777) | (info.isDirectory() ? groupMode : 0o660));
   } finally {
     await file.close();
   }

@@ -18,6 +18,8 @@ export interface NodeFacts {
   readonly kubeletPort: number;
   readonly images: readonly ImageStatus[];
   readonly pressure: ReadonlySet<PressureCondition>;
+  /** Unique names of the attached volumes that are mounted, or about to be. Absent: none. */
+  readonly volumesInUse?: readonly string[];
   /** The reason why the node cannot run pods; undefined if it can. */
   readonly notReady: string | undefined;
 }
@@ -70,6 +72,7 @@ export function nodeStatus(facts: NodeFacts, previous: NodeStatus | undefined, n
     features: { supplementalGroupsPolicy },
     declaredFeatures,
     images: imagesOf(facts.images),
+    volumesInUse: [...(facts.volumesInUse ?? [])],
     conditions: conditionsOf(facts, previous?.conditions ?? [], nowMs),
   };
 }
@@ -131,7 +134,11 @@ export function newNode(facts: NodeFacts, nowMs: number): Node {
   return {
     apiVersion: "v1",
     kind: "Node",
-    metadata: { name: facts.nodeName, labels: nodeLabels(facts) },
+    metadata: {
+      name: facts.nodeName,
+      labels: nodeLabels(facts),
+      annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" },
+    },
     spec: facts.taints.length > 0 ? { taints: [...facts.taints] } : {},
     status: nodeStatus(facts, undefined, nowMs),
   };

@@ -8,7 +8,7 @@ import {
   quantityMilliValue,
   quantityValue,
 } from "../../../api/index.ts";
-import type { Container, Pod, PodSpec } from "../../../api/types/core.v1.ts";
+import type { Container, Pod, PodSpec, Volume } from "../../../api/types/core.v1.ts";
 
 export type ContainerRole = "init" | "sidecar" | "app" | "ephemeral";
 
@@ -97,3 +97,7 @@ export const milli = (text: string | undefined): number =>
 
 export const units = (text: string | undefined): number =>
   text === undefined ? 0 : Number(quantityValue(parseQuantity(text)));
+
+/** The PersistentVolumeClaim behind a volume; undefined for volumes of other types. */
+export const claimNameOf = (pod: Pod, { name, persistentVolumeClaim, ephemeral }: Volume): string | undefined =>
+  ephemeral ? `${pod.metadata.name}-${name}` : persistentVolumeClaim?.claimName;

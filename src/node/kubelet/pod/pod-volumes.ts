@@ -1,10 +1,11 @@
 /** The volumes and devices of one pod: set up, renewed when a source changes, and tried again after a failure. */
 import { hasResourceClaims } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { errorMessage, type World, within } from "../../../lib/base/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import { DevicesError, type PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
+import { isPluginVolume } from "../storage/pod-storage.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import type { VolumesState } from "./plan.ts";
@@ -22,13 +23,18 @@ const retryMaxMs = 122_000;
 export class PodVolumes {
   readonly #options: PodVolumesOptions;
   #state: VolumesState;
+  #retryTearDown: () => void = () => undefined;
+  #isStopped = false;
   #failures = 0;
+  /** A source has changed since the last set-up began. */
+  #isChanged = false;
 
   constructor(options: PodVolumesOptions, pod: Pod) {
     this.#options = options;
-    // A kubelet that restarts does not know whether devices are prepared. `failed` makes it prepare them again, which
-    // is harmless.
-    this.#state = hasResourceClaims(pod) ? { type: "failed", retryAtMs: 0 } : { type: "unmounted" };
+    // A kubelet that restarts does not know what drivers have prepared or mounted. `failed` makes it set the pod up
+    // again, which is harmless, or tear it down.
+    const hasDrivers = hasResourceClaims(pod) || (pod.spec?.volumes?.some(isPluginVolume) ?? false);
+    this.#state = hasDrivers ? { type: "failed", retryAtMs: 0 } : { type: "unmounted" };
   }
 
   get state(): VolumesState {
@@ -36,20 +42,22 @@ export class PodVolumes {
   }
 
   /** Never rejects: a failure becomes an event and a time for the next try. */
-  async setUp(pod: Pod, facts: DownwardFacts): Promise<void> {
+  async setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<void> {
     const { world, volumes, devices } = this.#options;
     const wasMounted = this.#state.type === "mounted";
-    if (this.#state.type === "mounted") this.#state = { ...this.#state, isStale: false };
+    this.#isChanged = false;
     try {
-      const { refreshAtMs } = await volumes.setUp(pod, facts);
+      const { refreshAtMs } = await volumes.setUp(pod, facts, signal);
       await devices.prepare(pod);
       this.#failures = 0;
-      // A source may have changed during the set-up.
-      const isStale = this.#state.type === "mounted" && this.#state.isStale;
-      this.#state = { type: "mounted", isStale, ...(refreshAtMs === undefined ? {} : { refreshAtMs }) };
+      this.#state = {
+        type: "mounted",
+        isStale: this.#isChanged,
+        ...(refreshAtMs === undefined ? {} : { refreshAtMs }),
+      };
     } catch (error) {
-      this.#reportFailure(pod, error);
-      const retryAtMs = world.clock.now() + Math.min(retryInitialMs * 2 ** this.#failures++, retryMaxMs);
+      if (!signal.aborted) this.#reportFailure(pod, error);
+      const retryAtMs = this.#isChanged ? 0 : world.clock.now() + this.#nextDelayMs();
       // Running containers keep the content that they have.
       this.#state = wasMounted
         ? { type: "mounted", isStale: false, refreshAtMs: retryAtMs }
@@ -66,13 +74,35 @@ export class PodVolumes {
       world.log.warn("volumes not ready", { pod: pod.metadata.name, error });
   }
 
+  #nextDelayMs(): number {
+    return Math.min(retryInitialMs * 2 ** this.#failures++, retryMaxMs);
+  }
+
+  /** Resolves when nothing is mounted or prepared any more. Waits for drivers that are away or fail. */
   async tearDown(pod: Pod): Promise<void> {
-    await this.#options.volumes.tearDown(pod.metadata.uid!);
-    await this.releaseDevices(pod);
+    const { world, events, volumes } = this.#options;
+    for (this.#failures = 0; ;) {
+      const { promise: woken, resolve } = Promise.withResolvers<void>();
+      this.#retryTearDown = resolve;
+      try {
+        await volumes.tearDown(pod.metadata.uid!);
+        break;
+      } catch (error) {
+        events.pod(pod, "Warning", "FailedUnmount", `UnmountVolume.TearDown failed: ${errorMessage(error)}`);
+        await within(world.clock, this.#nextDelayMs(), { result: woken, late: undefined });
+        if (this.#isStopped) throw error;
+      }
+    }
+    await this.#releaseDevices(pod);
     this.#state = { type: "unmounted" };
   }
 
-  releaseDevices(pod: Pod): Promise<void> {
+  stop(): void {
+    this.#isStopped = true;
+    this.#retryTearDown();
+  }
+
+  #releaseDevices(pod: Pod): Promise<void> {
     const { events, devices } = this.#options;
     return devices.release(pod.metadata.uid!, (why) =>
       events.pod(pod, "Warning", "FailedUnprepareDynamicResources", why),
@@ -81,6 +111,8 @@ export class PodVolumes {
 
   /** An object behind a volume, or the pod's own labels or annotations changed. */
   sourcesChanged(): void {
+    this.#isChanged = true;
+    this.#retryTearDown();
     if (this.#state.type === "mounted") this.#state = { ...this.#state, isStale: true };
     if (this.#state.type === "failed") this.#state = { ...this.#state, retryAtMs: 0 };
   }

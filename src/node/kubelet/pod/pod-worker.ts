@@ -223,6 +223,7 @@ export class PodWorker {
   /** Makes no more passes; containers keep running. */
   stop(): void {
     this.#isStopped = true;
+    this.#volumes.stop();
     this.#cancelTimer();
   }
 
@@ -393,7 +394,7 @@ export class PodWorker {
     const { runtime } = this.#options;
     switch (action.type) {
       case "setUpVolumes":
-        return this.#volumes.setUp(this.#pod, this.#factsOf(found));
+        return this.#volumes.setUp(this.#pod, this.#factsOf(found), this.#starting.signal);
       case "tearDownVolumes":
         return this.#volumes.tearDown(this.#pod);
       case "runSandbox":
@@ -484,7 +485,7 @@ export class PodWorker {
       world.log.warn("traces of a pod not removed", { pod: this.#pod.metadata.name, error });
     try {
       for (const { id } of sandboxes) await runtime.removeSandbox(id);
-      await this.#volumes.releaseDevices(this.#pod);
+      await this.#volumes.tearDown(this.#pod);
       if (logs.keptMs === 0) await this.#removeFiles();
       else world.clock.after(logs.keptMs, () => void this.#removeFiles().catch(warn));
       this.#isRemoved = true;

@@ -31,6 +31,8 @@ export interface PodWorkersOptions extends Omit<PodWorkerOptions, "report" | "on
   readonly staticPods: { report(pod: Pod, status: PodStatus): void; removed(podUid: string): void };
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
+  /** Uids of the pods for which drivers have prepared or mounted something. */
+  readonly podsOfDrivers: () => readonly string[];
 }
 
 const retryMs = 1000;
@@ -111,8 +113,8 @@ export class PodWorkers {
 
   /** Removes what is left on the node of pods that have no API object. The list of known pods must be complete. */
   async removeOrphans(known: ReadonlySet<string>): Promise<void> {
-    const { world, host, runtimeCache, devices, podsDirectory } = this.#options;
-    const uids = [...(await runtimeCache.uids()), ...(await host.list(podsDirectory)), ...devices.podUids()];
+    const { world, host, runtimeCache, podsOfDrivers, podsDirectory } = this.#options;
+    const uids = [...(await runtimeCache.uids()), ...(await host.list(podsDirectory)), ...podsOfDrivers()];
     for (const uid of new Set(uids)) {
       if (known.has(uid) || this.#workers.has(uid)) continue;
       const sandbox = (await runtimeCache.pod(uid)).sandboxes[0];

@@ -4,12 +4,14 @@
  */
 import { type Context, Hono, type MiddlewareHandler } from "hono";
 import type { Client } from "../../../api/client/index.ts";
+import type { LocalKind } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
 import { prometheusType, type World } from "../../../lib/base/index.ts";
 import type { Runtime } from "../../runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
 import type { Reports } from "../stats/reports.ts";
+import type { LocalVolumes } from "../storage/local-volumes.ts";
 import { createGate, type Peer, type Subresource } from "./access/gate.ts";
 import { Reviews } from "./access/reviews.ts";
 import { findLogged, findPod, findRunning } from "./find-container.ts";
@@ -38,8 +40,7 @@ export interface KubeletApiOptions {
   readonly host: KubeletHost;
   readonly pods: () => Iterable<Pod>;
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
-  /** Deletes the directory of a local volume. */
-  readonly removeLocalVolume: (handle: string) => Promise<void>;
+  readonly localVolumes: Pick<LocalVolumes, "copy" | "remove">;
   /** A file of an image that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
@@ -112,10 +113,19 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     const blob = options.imageBlob(c.req.param("digest"));
     return blob ? new Response(blob.stream(), { headers: { "Content-Length": String(blob.size) } }) : notFound();
   });
-  app.delete("/localVolumes/:handle", needs(["proxy"]), async (c) => {
-    await options.removeLocalVolume(c.req.param("handle"));
-    return new Response("ok");
-  });
+  for (const kind of ["localVolumes", "localSnapshots"] as const) {
+    // The query names the source. 202: the copy is under way, and the caller asks again.
+    app.put(`/${kind}/:handle`, needs(["proxy"]), async (c) => {
+      const { kind: sourceKind, handle = "", sizeBytes = "0" } = c.req.query();
+      const copy = { from: { kind: sourceKind as LocalKind, handle }, sizeBytes: Number(sizeBytes) };
+      const isComplete = await options.localVolumes.copy(kind, c.req.param("handle"), copy);
+      return new Response("ok", { status: isComplete ? 200 : 202 });
+    });
+    app.delete(`/${kind}/:handle`, needs(["proxy"]), async (c) => {
+      await options.localVolumes.remove(kind, c.req.param("handle"));
+      return new Response("ok");
+    });
+  }
 
   app.get("/containerLogs/:namespace/:pod/:container", needs(["proxy"]), async (c) => {
     const { container, ...of } = c.req.param();

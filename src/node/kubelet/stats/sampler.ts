@@ -45,9 +45,8 @@ export interface SamplerOptions {
   /** Undefined until the kubelet has started. */
   readonly machine: () => Machine | undefined;
   readonly runtime: Runtime;
-  readonly claimsOf: (
-    pod: Pod,
-  ) => readonly { readonly volume: string; readonly claim: string; readonly path: string }[];
+  /** Never rejects, and waits for no volume that hangs. */
+  readonly claimsOf: (pod: Pod) => Promise<readonly ClaimSample[]>;
   readonly pods: () => Iterable<Pod>;
 }
 
@@ -100,10 +99,6 @@ async function takeSample({
   const podByUid = new Map([...pods()].map((pod) => [pod.metadata.uid, pod]));
   const sandboxById = new Map(sandboxes.map((sandbox) => [sandbox.id, sandbox]));
   const statusById = new Map(containers.map((container) => [container.id, container]));
-  const samplesOfClaims = async (pod: Pod): Promise<readonly ClaimSample[]> =>
-    Promise.all(
-      claimsOf(pod).map(async ({ path, ...claim }) => ({ ...claim, usage: await host.fileSystem(path) })),
-    ).catch(() => []);
   const samples = used.map(async (each): Promise<PodSample[]> => {
     const sandbox = sandboxById.get(each.sandboxId);
     const pod = podByUid.get(sandbox?.podUid);
@@ -113,7 +108,7 @@ async function takeSample({
       return status ? [{ status, usage: ofContainer }] : [];
     });
     const cpuNs = each.cpuNs ?? own.reduce((sum, container) => sum + container.usage.cpu.totalNs, 0);
-    return [{ pod, sandbox, cpuNs, network: each.network, containers: own, claims: await samplesOfClaims(pod) }];
+    return [{ pod, sandbox, cpuNs, network: each.network, containers: own, claims: await claimsOf(pod) }];
   });
   return { nodeName, machine, usage, pods: (await Promise.all(samples)).flat() };
 }

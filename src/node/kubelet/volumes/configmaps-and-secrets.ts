@@ -1,17 +1,24 @@
-/** The ConfigMaps and Secrets that pods of this node refer to: which ones, and a cache of exactly these. */
-import type { ConfigMap, Pod, Secret } from "../../../api/types/core.v1.ts";
+/** The ConfigMaps, Secrets and claims that pods of this node refer to: which ones, and a cache of exactly these. */
+import type { KubeObject } from "../../../api/index.ts";
+import type { ConfigMap, PersistentVolumeClaim, Pod, Secret } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
 import { type Client, createInformer, resourceReferences, type RunningInformer } from "../../../api/client/index.ts";
 import type { References } from "../containers/environment.ts";
-import { containersOf, specOf } from "../pod/pod-spec.ts";
+import { claimNameOf, containersOf, specOf } from "../pod/pod-spec.ts";
+
+const watchedKinds = {
+  ConfigMap: resourceReferences.configMaps,
+  Secret: resourceReferences.secrets,
+  PersistentVolumeClaim: resourceReferences.persistentVolumeClaims,
+};
 
 export interface ObjectReferenceKey {
-  readonly kind: "ConfigMap" | "Secret";
+  readonly kind: keyof typeof watchedKinds;
   readonly namespace: string;
   readonly name: string;
 }
 
-/** Every ConfigMap and Secret that the pod's containers, volumes and image pulls may need. */
+/** Every object that the pod's containers, volumes and image pulls may need. */
 export function referencesOf(pod: Pod): readonly ObjectReferenceKey[] {
   const namespace = pod.metadata.namespace!;
   const spec = specOf(pod);
@@ -38,7 +45,8 @@ export function referencesOf(pod: Pod): readonly ObjectReferenceKey[] {
   for (const { name } of spec.imagePullSecrets ?? []) secrets.add(name);
   const keys = (kind: ObjectReferenceKey["kind"], names: Iterable<string | undefined>) =>
     [...names].flatMap((name) => (name ? [{ kind, namespace, name }] : []));
-  return [...keys("ConfigMap", configMaps), ...keys("Secret", secrets)];
+  const claims = (spec.volumes ?? []).map((volume) => claimNameOf(pod, volume));
+  return [...keys("ConfigMap", configMaps), ...keys("Secret", secrets), ...keys("PersistentVolumeClaim", claims)];
 }
 
 export interface ReferenceCache {
@@ -47,11 +55,12 @@ export interface ReferenceCache {
   /** Resolves when the first answer for each object of the pod is there; rejects after 10 seconds without one. */
   synced(podUid: string): Promise<void>;
   in(namespace: string): References;
+  claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
   stop(): void;
 }
 
 interface WatchedObject {
-  readonly informer: RunningInformer<ConfigMap> | RunningInformer<Secret>;
+  readonly informer: RunningInformer<KubeObject>;
   /** Uids of the pods that refer to it. */
   readonly pods: Set<string>;
 }
@@ -72,10 +81,7 @@ export function createReferenceCache(options: {
 
   function begin(key: ObjectReferenceKey): WatchedObject {
     const selection = { world, client, namespace: key.namespace, fieldSelector: `metadata.name=${key.name}` };
-    const informer =
-      key.kind === "ConfigMap"
-        ? createInformer({ ...selection, resource: resourceReferences.configMaps })
-        : createInformer({ ...selection, resource: resourceReferences.secrets });
+    const informer = createInformer<KubeObject>({ ...selection, resource: watchedKinds[key.kind] });
     const entry: WatchedObject = { informer, pods: new Set() };
     informer.subscribe(() => {
       for (const podUid of entry.pods) options.onChange(podUid);
@@ -124,6 +130,7 @@ export function createReferenceCache(options: {
       configMap: (name) => find<ConfigMap>("ConfigMap", namespace, name),
       secret: (name) => find<Secret>("Secret", namespace, name),
     }),
+    claim: (namespace, name) => find<PersistentVolumeClaim>("PersistentVolumeClaim", namespace, name),
     stop() {
       for (const { informer } of watched.values()) informer.stop();
       watched.clear();

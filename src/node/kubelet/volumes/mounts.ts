@@ -1,5 +1,6 @@
 /** The volume mounts of a container: paths on the host, with subPath resolved. */
 import type { Container, Pod, Volume, VolumeMount } from "../../../api/types/core.v1.ts";
+import { errorMessage } from "../../../lib/base/index.ts";
 import type { ImageMount, Mount, RuntimeVersion } from "../../runtime/index.ts";
 import { ContainerConfigError } from "../containers/container-config-error.ts";
 import { type ImageVolumeMount, isRecursiveReadOnly } from "../containers/container-mounts.ts";
@@ -7,6 +8,7 @@ import type { EnvironmentVariable } from "../containers/environment.ts";
 import { Expander, referencesIn } from "../containers/expansion.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
+import type { PodStorage } from "../storage/pod-storage.ts";
 import { isContentVolume } from "./volume-content.ts";
 
 export interface MountsInput {
@@ -15,10 +17,12 @@ export interface MountsInput {
   readonly container: Container;
   readonly env: readonly EnvironmentVariable[];
   readonly features: RuntimeVersion;
+  readonly storage: PodStorage;
   readonly directoryOf: (volume: Volume) => string;
 }
 
-export async function mountsOf({ host, pod, container, env, features, directoryOf }: MountsInput): Promise<Mount[]> {
+export async function mountsOf(input: MountsInput): Promise<Mount[]> {
+  const { host, pod, container, env, features, storage, directoryOf } = input;
   const mounts: Mount[] = [];
   for (const mount of container.volumeMounts ?? []) {
     const volume = specOf(pod).volumes?.find(({ name }) => name === mount.name);
@@ -26,12 +30,19 @@ export async function mountsOf({ host, pod, container, env, features, directoryO
       throw new ContainerConfigError(`cannot find volume "${mount.name}" to mount into container "${container.name}"`);
     if (volume.image) continue;
     const root = directoryOf(volume);
+    const ready = storage.get(pod, volume.name!);
+    // The kubelet and the runtime are about to look into the volume, and must not wait for a server that is down.
+    await ready?.check?.().catch((error: unknown) => {
+      throw new ContainerConfigError(`volume "${volume.name}" is not usable: ${errorMessage(error)}`, { cause: error });
+    });
+    if (mount.mountPropagation === "Bidirectional") await host.storage.shareMounts(root);
+    const isReadOnly = ready?.readOnly === true || volume.persistentVolumeClaim?.readOnly === true;
     const subPath = subPathOf(mount, env);
     mounts.push({
       hostPath: subPath ? await resolveSubPath(host, root, subPath) : root,
       ...(subPath ? { isResolved: true } : {}),
       containerPath: containerPathOf(mount),
-      readOnly: mount.readOnly === true || volume.persistentVolumeClaim?.readOnly === true || isContentVolume(volume),
+      readOnly: mount.readOnly === true || isReadOnly || isContentVolume(volume),
       ...(isRecursiveReadOnly(mount, features) ? { isRecursiveReadOnly: true } : {}),
       propagation: propagationOf(mount.mountPropagation),
     });

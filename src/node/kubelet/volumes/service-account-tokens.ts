@@ -1,8 +1,8 @@
 /** Service account tokens for the projected volumes of pods, renewed before they expire. */
 import { parseTime } from "../../../api/index.ts";
 import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { TokenRequest } from "../../../api/types/authentication.v1.ts";
-import type { Pod, ServiceAccountTokenProjection } from "../../../api/types/core.v1.ts";
+import type { TokenRequest, TokenRequestStatus } from "../../../api/types/authentication.v1.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { tokenKey } from "./volume-content.ts";
@@ -62,29 +62,40 @@ export class ServiceAccountTokens {
     this.#tokens.delete(podUid);
   }
 
-  async #request(
-    pod: Pod,
-    { audience, expirationSeconds = 3600 }: Omit<ServiceAccountTokenProjection, "path">,
-  ): Promise<Token> {
+  async #request(pod: Pod, { audience, expirationSeconds = 3600 }: TokenWish): Promise<Token> {
     const { world, client } = this.#options;
-    const { name, namespace, uid } = pod.metadata;
-    const request = {
-      apiVersion: "authentication.k8s.io/v1",
-      kind: "TokenRequest",
-      spec: {
-        audiences: audience ? [audience] : [],
-        expirationSeconds,
-        boundObjectRef: { kind: "Pod", apiVersion: "v1", name, uid },
-      },
-    };
-    const account = { namespace, name: specOf(pod).serviceAccountName || "default" };
     const beganMs = world.clock.now();
-    const { serviceAccounts } = resourceReferences;
-    const { status } = await client.createSubresource<TokenRequest>(serviceAccounts, account, "token", request);
-    const expiresAtMs = parseTime(status?.expirationTimestamp) ?? beganMs + 3_600_000;
+    const status = await requestToken(client, pod, { audience, expirationSeconds });
+    const expiresAtMs = parseTime(status.expirationTimestamp) ?? beganMs + 3_600_000;
     return {
-      text: status!.token!,
+      text: status.token!,
       renewAtMs: beganMs + Math.min((expiresAtMs - beganMs) * lifeFraction, ageMaxMs),
     };
   }
+}
+
+interface TokenWish {
+  readonly audience?: string | undefined;
+  readonly expirationSeconds?: number | undefined;
+}
+
+/** A token of the pod's ServiceAccount that ends with the pod. */
+export async function requestToken(
+  client: Client,
+  pod: Pod,
+  { audience, expirationSeconds }: TokenWish,
+): Promise<TokenRequestStatus> {
+  const { name, namespace, uid } = pod.metadata;
+  const request = {
+    apiVersion: "authentication.k8s.io/v1",
+    kind: "TokenRequest",
+    spec: {
+      audiences: audience ? [audience] : [],
+      expirationSeconds,
+      boundObjectRef: { kind: "Pod", apiVersion: "v1", name, uid },
+    },
+  };
+  const account = { namespace, name: specOf(pod).serviceAccountName || "default" };
+  const { serviceAccounts } = resourceReferences;
+  return (await client.createSubresource<TokenRequest>(serviceAccounts, account, "token", request)).status!;
 }

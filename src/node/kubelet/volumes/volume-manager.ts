@@ -2,15 +2,15 @@
 import type { Client } from "../../../api/client/index.ts";
 import type { Container, Pod, Volume } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
-import type { Mount, RuntimeVersion } from "../../runtime/index.ts";
+import type { DeviceMapping, Mount, RuntimeVersion } from "../../runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
+import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 import type { ReferenceCache } from "./configmaps-and-secrets.ts";
 import { mountsOf } from "./mounts.ts";
-import { claimNameOf, type ClaimVolumes } from "./persistent-volumes.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
 import { isContentVolume, volumeContent } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";
@@ -20,11 +20,9 @@ export interface VolumeManager {
    * Sets up or renews all volumes of the pod; does nothing where the content is current. Resolves with the time of the
    * next renewal (tokens and certificates expire). Rejects with a VolumeError.
    */
-  setUp(pod: Pod, facts: DownwardFacts): Promise<{ readonly refreshAtMs: number | undefined }>;
+  setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
   /** Unmounts and removes the volumes and their content. Idempotent. */
   tearDown(podUid: string): Promise<void>;
-  /** The persistent volumes of the pod that are set up. */
-  claimsOf(pod: Pod): readonly { readonly volume: string; readonly claim: string; readonly path: string }[];
   emptyDirsOnDisk(pod: Pod): readonly { readonly name: string; readonly path: string }[];
   mountsOf(
     pod: Pod,
@@ -32,6 +30,8 @@ export interface VolumeManager {
     env: readonly EnvironmentVariable[],
     features: RuntimeVersion,
   ): Promise<readonly Mount[]>;
+  /** Volumes with `volumeMode: Block`. */
+  devicesOf(pod: Pod, container: Container): readonly DeviceMapping[];
   /** On the host. The pod must have a volume of that name. */
   directoryOf(pod: Pod, volumeName: string): string;
 }
@@ -42,19 +42,17 @@ export interface VolumeManagerOptions {
   readonly host: KubeletHost;
   readonly references: ReferenceCache;
   readonly certificates: CertificateSources;
-  readonly claims: ClaimVolumes;
+  readonly storage: PodStorage;
   readonly podDirectory: (podUid: string) => string;
 }
 
 export function createVolumeManager(options: VolumeManagerOptions): VolumeManager {
-  const { host, references, certificates } = options;
+  const { host, references, certificates, storage } = options;
   const tokens = new ServiceAccountTokens(options);
-  /** Paths of persistent volumes, by pod and name of the volume. */
-  const claimPaths = new Map<string, Map<string, string>>();
 
   const directoryOf = (pod: Pod, volume: Volume): string =>
     volume.hostPath?.path ??
-    claimPaths.get(pod.metadata.uid!)?.get(volume.name!) ??
+    storage.get(pod, volume.name!)?.path ??
     `${options.podDirectory(pod.metadata.uid!)}/volumes/kubernetes.io~${pluginOf(volume)}/${volume.name}`;
 
   async function setUpVolume(pod: Pod, volume: Volume, facts: DownwardFacts): Promise<void> {
@@ -68,7 +66,6 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       if (medium === "Memory") await host.mountTmpfs(path, { sizeBytes: units(sizeLimit) });
       return setGroup(pod, path);
     }
-    if (volume.persistentVolumeClaim || volume.ephemeral) return setUpClaim(pod, volume);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
       const input = { pod, references: references.in(namespace!), facts, tokens: tokens.of(uid!), certificates };
@@ -79,48 +76,31 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     throw new Error(`volume type ${type} is not supported by this node`);
   }
 
-  async function setUpClaim(pod: Pod, volume: Volume): Promise<void> {
-    const uid = pod.metadata.uid!;
-    const paths = claimPaths.get(uid) ?? new Map<string, string>();
-    claimPaths.set(uid, paths);
-    // A persistent volume needs no renewal.
-    if (paths.has(volume.name!)) return;
-    const path = await options.claims.prepare(pod, volume);
-    await setGroup(pod, path);
-    paths.set(volume.name!, path);
-  }
-
   async function setGroup(pod: Pod, path: string): Promise<void> {
     const { fsGroup } = specOf(pod).securityContext ?? {};
     if (fsGroup !== undefined) await host.setGroup(path, fsGroup);
   }
 
   return {
-    async setUp(pod, facts) {
+    async setUp(pod, facts, signal) {
       await references.synced(pod.metadata.uid!);
-      const times = [await tokens.renew(pod), await certificates.renew(pod)].filter((each) => each !== undefined);
-      const refreshAtMs = times.length > 0 ? Math.min(...times) : undefined;
+      const times = [await tokens.renew(pod), await certificates.renew(pod)];
       for (const volume of specOf(pod).volumes ?? []) {
         try {
-          await setUpVolume(pod, volume, facts);
+          if (isPluginVolume(volume)) times.push(await storage.setUp(pod, volume, signal));
+          else await setUpVolume(pod, volume, facts);
         } catch (error) {
           throw new VolumeError(volume.name!, error);
         }
       }
-      return { refreshAtMs };
+      const due = times.filter((each) => each !== undefined);
+      return { refreshAtMs: due.length > 0 ? Math.min(...due) : undefined };
     },
     async tearDown(podUid) {
       tokens.forget(podUid);
       certificates.forget(podUid);
-      claimPaths.delete(podUid);
+      await storage.tearDown(podUid);
       await host.removeTree(`${options.podDirectory(podUid)}/volumes`);
-    },
-    claimsOf(pod) {
-      const paths = claimPaths.get(pod.metadata.uid!);
-      return (specOf(pod).volumes ?? []).flatMap((volume) => {
-        const path = paths?.get(volume.name!);
-        return path === undefined ? [] : [{ volume: volume.name!, claim: claimNameOf(pod, volume), path }];
-      });
     },
     emptyDirsOnDisk: (pod) =>
       (specOf(pod).volumes ?? [])
@@ -132,7 +112,12 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         specOf(pod).volumes!.find((each) => each.name === name)!,
       ),
     mountsOf: (pod, container, env, features) =>
-      mountsOf({ host, pod, container, env, features, directoryOf: (volume) => directoryOf(pod, volume) }),
+      mountsOf({ host, pod, container, env, features, storage, directoryOf: (volume) => directoryOf(pod, volume) }),
+    devicesOf: (pod, { volumeDevices = [] }) =>
+      volumeDevices.map(({ name, devicePath }) => ({
+        hostPath: storage.get(pod, name)!.path,
+        containerPath: devicePath,
+      })),
   };
 }
 

@@ -1,0 +1,28 @@
+/** Which class claims, Ingresses and snapshots get when they name none. */
+import { parseTime } from "../meta/time.ts";
+
+interface Class {
+  readonly metadata: {
+    readonly name?: string;
+    readonly creationTimestamp?: string;
+    readonly annotations?: Readonly<Record<string, string>>;
+  };
+}
+
+/** Of several classes with one of the annotations the newest, as upstream. Of classes of the same age the first by name. */
+export function defaultClassOf<T extends Class>(
+  classes: readonly T[],
+  ...annotations: readonly string[]
+): T | undefined {
+  const age = ({ metadata }: T) => parseTime(metadata.creationTimestamp) ?? 0;
+  return classes
+    .filter(({ metadata }) => annotations.some((each) => metadata.annotations?.[each] === "true"))
+    .sort((a, b) => age(b) - age(a) || (a.metadata.name! < b.metadata.name! ? -1 : 1))[0];
+}
+
+export const defaultStorageClassOf = <T extends Class>(classes: readonly T[]): T | undefined =>
+  defaultClassOf(
+    classes,
+    "storageclass.kubernetes.io/is-default-class",
+    "storageclass.beta.kubernetes.io/is-default-class",
+  );

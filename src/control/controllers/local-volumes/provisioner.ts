@@ -1,0 +1,183 @@
+/**
+ * PersistentVolumes on the disks of the nodes, for claims of a class with this provisioner. An empty volume lies on the node
+ * of the first pod that uses the claim, and a copy beside its source. The PersistentVolume is created before anything is on
+ * the disk, and deleted after it, so no directory is ever forgotten.
+ */
+import { type LocalKind, localVolumeDriver, snapshotGroup, storageBytes } from "../../../api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+import { resourceReferences } from "../../../api/client/index.ts";
+import { errorMessage } from "../../../lib/base/index.ts";
+import { defineController, eventPermission, watch } from "../controller.ts";
+import {
+  classNameOf,
+  copyFromAnnotation,
+  provisionerAnnotations,
+  referenceToClaim,
+  selectedNodeAnnotation,
+} from "../persistentvolume/match.ts";
+import { addFinalizer, createIfAbsent, deleteObject, removeFinalizer } from "../shared/writes.ts";
+import { copyOnNode, diskPermissions, isLocal, type Location, locationOfVolume, removeFromNode } from "./node-disks.ts";
+import { findSource } from "./sources.ts";
+
+const {
+  persistentVolumeClaims: claimResource,
+  persistentVolumes: volumeResource,
+  storageClasses: classResource,
+} = resourceReferences;
+
+const hostnameLabel = "kubernetes.io/hostname";
+/** Keeps a volume that was deleted before its claim until its directory is gone (KEP-2644). */
+const reclaimFinalizer = "external-provisioner.volume.kubernetes.io/finalizer";
+const bySource = "source";
+/** Data sources are read when they are needed, and not watched. */
+const sourceRetryMs = 2_000;
+
+export const localVolumeProvisioner = defineController({
+  name: "local-volume-provisioner",
+  for: claimResource,
+  filter: needsVolume,
+  concurrency: 2,
+  permissions: [
+    { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["create", "delete", "get", "patch"] },
+    { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get"] },
+    { apiGroups: [snapshotGroup], resources: ["volumesnapshots", "volumesnapshotcontents"], verbs: ["get"] },
+    ...diskPermissions,
+    eventPermission,
+  ],
+  setUp({ client, informers, recorder }) {
+    const classes = informers.informer(classResource);
+    const volumes = informers.informer(volumeResource);
+    const refuse = (claim: PersistentVolumeClaim, message: string) =>
+      void recorder.event(claim, { type: "Warning", reason: "ProvisioningFailed", message });
+    return {
+      async reconcile(claim) {
+        const storageClass = classes.get(classNameOf(claim));
+        if (storageClass?.provisioner !== localVolumeDriver || volumes.get(volumeNameOf(claim))) return undefined;
+        if (!needsVolume(claim) || claim.metadata.deletionTimestamp) return undefined;
+        if (claim.spec!.volumeMode === "Block") return refuse(claim, "local volumes cannot have volumeMode Block");
+        const source = claim.spec!.dataSourceRef && (await findSource(client, claim));
+        if (typeof source === "string") return refuse(claim, source) ?? { requeueAfterMs: sourceRetryMs };
+        const nodeName = source?.location.nodeName ?? claim.metadata.annotations?.[selectedNodeAnnotation];
+        if (!nodeName)
+          return refuse(claim, "volumes on nodes need a class with volumeBindingMode WaitForFirstConsumer");
+        const volume = newVolume(claim, {
+          nodeName,
+          reclaimPolicy: storageClass.reclaimPolicy ?? "Delete",
+          from: source?.location,
+        });
+        if (!(await createIfAbsent(client, volumeResource, volume))) return undefined;
+        const message = `Successfully provisioned volume ${volume.metadata.name}`;
+        return void recorder.event(claim, { type: "Normal", reason: "ProvisioningSucceeded", message });
+      },
+    };
+  },
+});
+
+/** Fills new volumes from their sources. Deletes the directories of released volumes, and then the volumes. */
+export const localVolumeController = defineController({
+  name: "local-volume-controller",
+  identity: localVolumeProvisioner.name,
+  for: volumeResource,
+  filter: isLocal,
+  concurrency: 4,
+  permissions: localVolumeProvisioner.permissions,
+  setUp({ client, recorder }, volumes) {
+    volumes.addIndex(bySource, sourceVolumesOf);
+    /** Names of volumes whose directories may be gone. A missing directory would be copied as an empty volume. */
+    const removed = new Set<string>();
+
+    async function fill(volume: PersistentVolume, source: string): Promise<boolean> {
+      const [kind, handle] = source.split("/") as [LocalKind, string];
+      if (kind === "localVolumes" && (!volumes.get(handle) || removed.has(handle)))
+        throw new Error("the data source has been deleted");
+      const copy = { from: { kind, handle }, sizeBytes: storageBytes(volume.spec!.capacity) };
+      if (!(await copyOnNode(client, locationOfVolume(volume), copy))) return false;
+      const patch = { metadata: { uid: volume.metadata.uid, annotations: { [copyFromAnnotation]: null } } };
+      await client.patch(volumeResource, { name: volume.metadata.name! }, patch, { type: "merge" });
+      return true;
+    }
+
+    async function remove(volume: PersistentVolume, name: string): Promise<void> {
+      if (volumes.byIndex(bySource, name).length > 0) return;
+      removed.add(name);
+      await removeFromNode(client, locationOfVolume(volume));
+      if (volume.metadata.deletionTimestamp) await removeFinalizer(client, volumeResource, volume, reclaimFinalizer);
+      else await deleteObject(client, volumeResource, volume);
+    }
+
+    return {
+      watches: [watch(volumes, sourceVolumesOf)],
+      memories: [{ forget: (name) => void removed.delete(name) }],
+      async reconcile(volume, name) {
+        if (!isLocal(volume)) return undefined;
+        const { metadata, spec, status } = volume;
+        const source = metadata.annotations?.[copyFromAnnotation];
+        // An incomplete copy is of no use, whatever the policy says.
+        const isToDelete = spec!.persistentVolumeReclaimPolicy === "Delete" || source !== undefined;
+        if (status?.phase === "Released" && isToDelete) return void (await remove(volume, name));
+        const needsFinalizer = isToDelete && !(metadata.deletionTimestamp && status?.phase === "Available");
+        if (!needsFinalizer) await removeFinalizer(client, volumeResource, volume, reclaimFinalizer);
+        else if (!metadata.deletionTimestamp) await addFinalizer(client, volumeResource, volume, reclaimFinalizer);
+        if (source === undefined) return undefined;
+        try {
+          return (await fill(volume, source)) ? undefined : { requeueAfterMs: 0 };
+        } catch (error) {
+          recorder.event(spec!.claimRef!, {
+            type: "Warning",
+            reason: "ProvisioningFailed",
+            message: errorMessage(error),
+          });
+          throw error;
+        }
+      },
+    };
+  },
+});
+
+/** The volume that this one is still to be copied from. */
+function sourceVolumesOf({ metadata }: PersistentVolume): readonly string[] {
+  const [kind, handle = ""] = metadata.annotations?.[copyFromAnnotation]?.split("/") ?? [];
+  return kind === "localVolumes" ? [handle] : [];
+}
+
+/** The name follows from the claim, so a claim cannot get two volumes. */
+const volumeNameOf = ({ metadata }: PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
+
+function needsVolume({ metadata, spec }: PersistentVolumeClaim): boolean {
+  return !spec?.volumeName && metadata.annotations?.[provisionerAnnotations[0]] === localVolumeDriver;
+}
+
+interface Placement {
+  readonly nodeName: string;
+  readonly reclaimPolicy: NonNullable<PersistentVolume["spec"]>["persistentVolumeReclaimPolicy"];
+  readonly from: Location | undefined;
+}
+
+function newVolume(claim: PersistentVolumeClaim, { nodeName, reclaimPolicy, from }: Placement): PersistentVolume {
+  const name = volumeNameOf(claim);
+  const copy = from && { [copyFromAnnotation]: `${from.kind}/${from.handle}` };
+  const { accessModes, resources, volumeMode } = claim.spec!;
+  return {
+    apiVersion: "v1",
+    kind: "PersistentVolume",
+    metadata: {
+      name,
+      annotations: { "pv.kubernetes.io/provisioned-by": localVolumeDriver, ...copy },
+      finalizers: reclaimPolicy === "Delete" ? [reclaimFinalizer] : [],
+    },
+    spec: {
+      accessModes,
+      capacity: { storage: resources!.requests!["storage"]! },
+      claimRef: referenceToClaim(claim),
+      csi: { driver: localVolumeDriver, volumeHandle: name },
+      nodeAffinity: {
+        required: {
+          nodeSelectorTerms: [{ matchExpressions: [{ key: hostnameLabel, operator: "In", values: [nodeName] }] }],
+        },
+      },
+      persistentVolumeReclaimPolicy: reclaimPolicy,
+      storageClassName: classNameOf(claim),
+      volumeMode,
+    },
+  };
+}

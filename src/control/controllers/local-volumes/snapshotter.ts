@@ -1,0 +1,87 @@
+/** Takes and deletes the snapshots of local volumes. A snapshot lies on the node of its volume. */
+import {
+  formatTime,
+  localVolumeDriver,
+  snapshotGroup,
+  snapshotResources,
+  storageBytes,
+  type VolumeSnapshotContent,
+} from "../../../api/index.ts";
+import { resourceReferences } from "../../../api/client/index.ts";
+import { errorMessage } from "../../../lib/base/index.ts";
+import { defineController } from "../controller.ts";
+import { removeFinalizer, writeStatus } from "../shared/writes.ts";
+import { withSnapshots } from "../volumesnapshot/definitions.ts";
+import { beingDeletedAnnotation, finalizers } from "../volumesnapshot/plan.ts";
+import {
+  copyOnNode,
+  diskPermissions,
+  isLocal,
+  locationOfSnapshot,
+  locationOfVolume,
+  removeFromNode,
+} from "./node-disks.ts";
+
+const { contents: contentResource } = snapshotResources;
+
+export const localSnapshotter = withSnapshots(
+  defineController({
+    name: "local-volume-snapshotter",
+    for: contentResource,
+    filter: ({ spec }) => spec.driver === localVolumeDriver,
+    concurrency: 4,
+    permissions: [
+      { apiGroups: [snapshotGroup], resources: ["volumesnapshotcontents"], verbs: ["patch"] },
+      { apiGroups: [snapshotGroup], resources: ["volumesnapshotcontents/status"], verbs: ["update"] },
+      ...diskPermissions,
+    ],
+    setUp({ client, informers, world }) {
+      const volumes = informers.informer(resourceReferences.persistentVolumes);
+      const write = (content: VolumeSnapshotContent, status: VolumeSnapshotContent["status"]) =>
+        writeStatus(client, contentResource, content, status);
+
+      /** The handle is written before the copy begins, so that a deletion finds all that is on the disk. */
+      async function take(content: VolumeSnapshotContent): Promise<boolean> {
+        const { volumeHandle, snapshotHandle: existing } = content.spec.source;
+        if (existing) return (await write(content, { snapshotHandle: existing, readyToUse: true }), true);
+        const volume = [...volumes.list()].find(
+          (each) => isLocal(each) && each.spec!.csi!.volumeHandle === volumeHandle,
+        );
+        if (!volume) throw new Error(`the local volume ${volumeHandle} does not exist`);
+        const from = locationOfVolume(volume);
+        const snapshotHandle = `${from.nodeName}/snapshot-${content.metadata.uid}`;
+        const status = { snapshotHandle, readyToUse: false, restoreSize: storageBytes(volume.spec!.capacity) };
+        if (content.status?.snapshotHandle === undefined) return (await write(content, status), true);
+        if (!(await copyOnNode(client, locationOfSnapshot(snapshotHandle), { from, sizeBytes: 0 }))) return false;
+        await write(content, { ...status, readyToUse: true, creationTime: Math.floor(world.clock.now()) * 1e6 });
+        return true;
+      }
+
+      async function remove(content: VolumeSnapshotContent): Promise<void> {
+        const { metadata, spec, status } = content;
+        if (!metadata.annotations?.[beingDeletedAnnotation]) return;
+        const handle = status?.snapshotHandle;
+        if (handle && spec.deletionPolicy === "Delete") await removeFromNode(client, locationOfSnapshot(handle));
+        await removeFinalizer(client, contentResource, content, finalizers.content);
+      }
+
+      return {
+        async reconcile(content) {
+          if (content.metadata.deletionTimestamp) return void (await remove(content));
+          if (content.status?.readyToUse) return undefined;
+          try {
+            return (await take(content)) ? undefined : { requeueAfterMs: 0 };
+          } catch (cause) {
+            // Each write starts another try, so only the first failure is shown.
+            const error = content.status?.error ?? {
+              message: errorMessage(cause),
+              time: formatTime(world.clock.now()),
+            };
+            await write(content, { ...content.status, readyToUse: false, error });
+            throw cause;
+          }
+        },
+      };
+    },
+  }),
+);

@@ -1,0 +1,48 @@
+/** Where the data of a new local volume comes from: another claim, or a snapshot, in the namespace of its claim. */
+import { isBoundTo, localVolumeDriver, snapshotGroup, snapshotResources, storageBytes } from "../../../api/index.ts";
+import { type Client, resourceReferences } from "../../../api/client/index.ts";
+import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+import { ifFound } from "../shared/writes.ts";
+import { contentNameOf } from "../volumesnapshot/plan.ts";
+import { isLocal, type Location, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";
+
+export interface Source {
+  readonly location: Location;
+  readonly sizeBytes: number;
+}
+
+/** Text: why the claim cannot get the data of its `dataSourceRef` now. */
+export async function findSource(client: Client, { metadata, spec }: PersistentVolumeClaim): Promise<Source | string> {
+  const { apiGroup = "", kind, name, namespace } = spec!.dataSourceRef!;
+  if (namespace && namespace !== metadata.namespace) return "a data source must be in the namespace of the claim";
+  const key = { namespace: metadata.namespace!, name };
+  const isClaim = apiGroup === "" && kind === "PersistentVolumeClaim";
+  const isSnapshot = apiGroup === snapshotGroup && kind === "VolumeSnapshot";
+  if (!isClaim && !isSnapshot) return `waiting for a volume populator for ${kind} ${JSON.stringify(name)}`;
+  const found = await (isClaim ? findVolume : findSnapshot)(client, key);
+  if (typeof found === "string") return `the data source, ${kind} ${JSON.stringify(name)}, ${found}`;
+  const isLargeEnough = storageBytes(spec!.resources?.requests) >= found.sizeBytes;
+  return isLargeEnough ? found : `the claim must request at least the ${found.sizeBytes} bytes of its data source`;
+}
+
+type Key = { readonly namespace: string; readonly name: string };
+
+async function findVolume(client: Client, key: Key): Promise<Source | string> {
+  const claim = await ifFound(client.get(resourceReferences.persistentVolumeClaims, key));
+  if (!claim || claim.metadata.deletionTimestamp) return "does not exist";
+  const name = claim.status?.phase === "Bound" ? claim.spec?.volumeName : undefined;
+  const volume = name && (await ifFound(client.get(resourceReferences.persistentVolumes, { name })));
+  if (!volume || !isBoundTo(volume, claim)) return "is not bound yet";
+  if (!isLocal(volume)) return "is no local volume";
+  return { location: locationOfVolume(volume), sizeBytes: storageBytes(volume.spec!.capacity) };
+}
+
+async function findSnapshot(client: Client, key: Key): Promise<Source | string> {
+  const snapshot = await ifFound(client.get(snapshotResources.snapshots, key));
+  if (!snapshot) return "does not exist";
+  const content = await ifFound(client.get(snapshotResources.contents, { name: contentNameOf(snapshot) }));
+  const isOwn = content !== undefined && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid;
+  if (!isOwn || !content.status?.readyToUse) return "is not ready yet";
+  if (content.spec.driver !== localVolumeDriver) return "is no snapshot of a local volume";
+  return { location: locationOfSnapshot(content.status.snapshotHandle!), sizeBytes: content.status.restoreSize ?? 0 };
+}

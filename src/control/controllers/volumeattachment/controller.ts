@@ -1,0 +1,235 @@
+/**
+ * Creates a VolumeAttachment for each node whose pods need a CSI volume, and deletes it when the node has unmounted the
+ * volume. The attacher of the driver does the work, and holds the object with a finalizer until it has detached.
+ */
+import {
+  attachmentName,
+  isBoundTo,
+  keyOf,
+  needsAttachment,
+  semanticallyEqual,
+  uniqueVolumeName,
+} from "../../../api/index.ts";
+import { createOwnWrites, type InformerSet, resourceReferences } from "../../../api/client/index.ts";
+import type { PersistentVolume, Pod } from "../../../api/types/core.v1.ts";
+import type { VolumeAttachment } from "../../../api/types/storage.v1.ts";
+import {
+  catchUpMs,
+  type ControllerContext,
+  type ControllerDescriptor,
+  type ControllerParts,
+  eventPermission,
+  type Watch,
+  watch,
+  watchChanges,
+} from "../controller.ts";
+import { byClaim, claimKeysOf } from "../shared/pods.ts";
+import { deleteObject, ifFound } from "../shared/writes.ts";
+import { isExclusive, mayDetach, needsVolumes, planAttachments } from "./plan.ts";
+
+const { volumeAttachments, nodes: nodeResource } = resourceReferences;
+
+const byUniqueName = "uniqueName";
+const byVolume = "volume";
+const byNode = "node";
+/** While a node has not unmounted the volume. Changes of the node wake the key earlier. */
+const recheckMs = 10_000;
+
+/** The keys are unique names of volumes, because several PersistentVolumes can stand for the same volume. */
+export const attachDetachController: ControllerDescriptor = {
+  name: "attachdetach-controller",
+  concurrency: 4,
+  permissions: [
+    { apiGroups: ["storage.k8s.io"], resources: ["volumeattachments"], verbs: ["create", "delete"] },
+    { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
+    { apiGroups: [""], resources: ["nodes/status"], verbs: ["patch"] },
+    eventPermission,
+  ],
+  setUp: (context) => new AttachDetach(context),
+};
+
+/** Writes `status.volumesAttached` of Nodes. */
+export const attachedVolumesController: ControllerDescriptor = {
+  ...attachDetachController,
+  name: "attached-volumes-controller",
+  identity: attachDetachController.name,
+  setUp({ client, informers }) {
+    const { attachments, nodes, namesOf } = informersOf(informers);
+    return {
+      watches: [
+        watch(attachments, ({ spec }) => [spec.nodeName]),
+        watch(nodes, ({ metadata, status }) => (status?.volumesAttached?.length ? [metadata.name!] : [])),
+      ],
+      async reconcile(name) {
+        const node = nodes.get(name);
+        if (!node) return;
+        const attached = attachments.byIndex(byNode, name).filter(({ status }) => status?.attached);
+        const names = attached.flatMap(namesOf).toSorted();
+        const volumesAttached = names.map((each) => ({ name: each, devicePath: "" }));
+        if (semanticallyEqual(volumesAttached, node.status?.volumesAttached ?? [])) return;
+        const how = { type: "merge", subresource: "status" } as const;
+        await ifFound(client.patch(nodeResource, { name }, { status: { volumesAttached } }, how));
+      },
+    };
+  },
+};
+
+const uniqueNamesOf = (volume: PersistentVolume | undefined): readonly string[] =>
+  volume?.spec?.csi ? [uniqueVolumeName(volume.spec.csi)] : [];
+
+function informersOf(informers: InformerSet) {
+  const volumes = informers.informer(resourceReferences.persistentVolumes);
+  const attachments = informers.informer(volumeAttachments);
+  const pods = informers.informer(resourceReferences.pods);
+  volumes.addIndex(byUniqueName, uniqueNamesOf);
+  attachments.addIndex(byVolume, ({ spec }) => [spec.source.persistentVolumeName ?? ""]);
+  attachments.addIndex(byNode, ({ spec }) => [spec.nodeName]);
+  pods.addIndex(byClaim, claimKeysOf);
+  return {
+    ...{ volumes, attachments, pods },
+    claims: informers.informer(resourceReferences.persistentVolumeClaims),
+    drivers: informers.informer(resourceReferences.csiDrivers),
+    nodes: informers.informer(nodeResource),
+    namesOf: ({ spec }: VolumeAttachment) => uniqueNamesOf(volumes.get(spec.source.persistentVolumeName ?? "")),
+  };
+}
+
+/** A pod, with the PersistentVolume by which it uses the volume. */
+interface VolumeUser {
+  readonly pod: Pod;
+  readonly volume: PersistentVolume;
+}
+
+interface VolumeMemory {
+  /** By node: since when its attachment is not needed. */
+  readonly unwantedSince: ReadonlyMap<string, number>;
+  /** By uid of the pod: the message of its last event. */
+  readonly reported: ReadonlyMap<string, string>;
+}
+
+class AttachDetach implements ControllerParts {
+  readonly watches: readonly Watch[];
+  readonly #context: ControllerContext;
+  readonly #objects: ReturnType<typeof informersOf>;
+  readonly #writes;
+  readonly #memories = new Map<string, VolumeMemory>();
+
+  constructor(context: ControllerContext) {
+    this.#context = context;
+    const { volumes, attachments, pods, claims, drivers, nodes, namesOf } = (this.#objects = informersOf(
+      context.informers,
+    ));
+    this.#writes = createOwnWrites(attachments);
+    const ofClaim = (key: string) => uniqueNamesOf(volumes.get(claims.get(key)?.spec?.volumeName ?? ""));
+    this.watches = [
+      watch(pods, (pod) => claimKeysOf(pod).flatMap(ofClaim)),
+      watch(claims, (claim) => uniqueNamesOf(volumes.get(claim.spec?.volumeName ?? ""))),
+      watch(volumes, uniqueNamesOf),
+      watch(attachments, namesOf),
+      watch(drivers, ({ metadata }) =>
+        [...volumes.list()].filter(({ spec }) => spec?.csi?.driver === metadata.name).flatMap(uniqueNamesOf),
+      ),
+      watchChanges(nodes, ({ object }, enqueue) => {
+        for (const key of attachments.byIndex(byNode, object.metadata.name!).flatMap(namesOf)) enqueue(key);
+      }),
+    ];
+  }
+
+  async reconcile(key: string) {
+    // With an informer that lacks the last attachment, an exclusive volume would be attached twice.
+    if (!this.#writes.isCaughtUp(key)) return { requeueAfterMs: catchUpMs };
+    const volumes = this.#objects.volumes.byIndex(byUniqueName, key);
+    const users = volumes.flatMap((volume) => this.#usersOf(volume));
+    const present = await this.#attachmentsOf(volumes);
+    const wanted = [...new Set(users.map(({ pod }) => pod.spec!.nodeName!))];
+    const plan = planAttachments({ wanted, present: [...present.keys()], isExclusive: volumes.some(isExclusive) });
+    for (const nodeName of plan.attach) {
+      await this.#attach(
+        key,
+        users.find(({ pod }) => pod.spec!.nodeName === nodeName)!,
+      );
+    }
+    const before = this.#memories.get(key);
+    const nowMs = this.#context.world.clock.monotonicMs();
+    const unwantedSince = new Map(plan.detach.map((node) => [node, before?.unwantedSince.get(node) ?? nowMs]));
+    const reported = this.#report(users, { present, blocked: plan.blocked, before: before?.reported });
+    if (unwantedSince.size + reported.size === 0) this.#memories.delete(key);
+    else this.#memories.set(key, { unwantedSince, reported });
+    for (const [node, sinceMs] of unwantedSince) await this.#detach(key, present.get(node)!, nowMs - sinceMs);
+    return plan.detach.length > 0 ? { requeueAfterMs: recheckMs } : undefined;
+  }
+
+  #usersOf(volume: PersistentVolume): readonly VolumeUser[] {
+    const { claims, drivers, pods } = this.#objects;
+    const { csi, claimRef } = volume.spec!;
+    const claim = claims.get(`${claimRef?.namespace}/${claimRef?.name}`);
+    if (!claim || !isBoundTo(volume, claim) || !needsAttachment(csi!.driver, drivers.get(csi!.driver))) return [];
+    return pods.byIndex(byClaim, keyOf(claim)).flatMap((pod) => (needsVolumes(pod) ? [{ pod, volume }] : []));
+  }
+
+  /** By node. Attachments with other names belong to other programs. */
+  async #attachmentsOf(volumes: readonly PersistentVolume[]): Promise<ReadonlyMap<string, VolumeAttachment>> {
+    const found = new Map<string, VolumeAttachment>();
+    for (const { metadata, spec } of volumes) {
+      for (const each of this.#objects.attachments.byIndex(byVolume, metadata.name!)) {
+        const { nodeName } = each.spec;
+        if (each.metadata.name === (await attachmentName(spec!.csi!, nodeName))) found.set(nodeName, each);
+      }
+    }
+    return found;
+  }
+
+  async #attach(key: string, { pod, volume }: VolumeUser): Promise<void> {
+    const csi = volume.spec!.csi!;
+    const nodeName = pod.spec!.nodeName!;
+    const created = await this.#context.client.create(volumeAttachments, {
+      metadata: { name: await attachmentName(csi, nodeName) },
+      spec: { attacher: csi.driver, nodeName, source: { persistentVolumeName: volume.metadata.name! } },
+    });
+    this.#writes.wrote(key, created.metadata.resourceVersion);
+  }
+
+  async #detach(volume: string, attachment: VolumeAttachment, unwantedForMs: number): Promise<void> {
+    const { client } = this.#context;
+    const name = attachment.spec.nodeName;
+    if (attachment.metadata.deletionTimestamp) return;
+    if (!mayDetach({ node: this.#objects.nodes.get(name), volume, unwantedForMs })) return;
+    // A kubelet reports a volume before it mounts it, but the informer may not show that yet.
+    const node = await ifFound(client.get(nodeResource, { name }));
+    if (mayDetach({ node, volume, unwantedForMs })) await deleteObject(client, volumeAttachments, attachment);
+  }
+
+  /** Tells pods that have not started what has changed about their volume. */
+  #report(users: readonly VolumeUser[], { present, blocked, before }: ReportFacts): ReadonlyMap<string, string> {
+    const reported = new Map<string, string>();
+    for (const { pod, volume } of users) {
+      const nodeName = pod.spec!.nodeName!;
+      const event = eventOf(volume, present.get(nodeName), blocked.includes(nodeName));
+      if (!event || pod.status?.phase !== "Pending") continue;
+      reported.set(pod.metadata.uid!, event.message);
+      if (before?.get(pod.metadata.uid!) !== event.message) this.#context.recorder.event(pod, event);
+    }
+    return reported;
+  }
+}
+
+interface ReportFacts {
+  readonly present: ReadonlyMap<string, VolumeAttachment>;
+  readonly blocked: readonly string[];
+  readonly before: ReadonlyMap<string, string> | undefined;
+}
+
+function eventOf({ metadata }: PersistentVolume, attachment: VolumeAttachment | undefined, isBlocked: boolean) {
+  const name = JSON.stringify(metadata.name);
+  const failure = (message: string) => ({ type: "Warning", reason: "FailedAttachVolume", message }) as const;
+  if (isBlocked) {
+    const why = "Volume is already exclusively attached to one node and can't be attached to another";
+    return failure(`Multi-Attach error for volume ${name} ${why}`);
+  }
+  const { attached, attachError } = attachment?.status ?? {};
+  if (attached && !attachment?.metadata.deletionTimestamp) {
+    const message = `AttachVolume.Attach succeeded for volume ${name} `;
+    return { type: "Normal", reason: "SuccessfulAttachVolume", message } as const;
+  }
+  return attachError && failure(`AttachVolume.Attach failed for volume ${name} : ${attachError.message}`);
+}

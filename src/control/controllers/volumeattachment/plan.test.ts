@@ -1,0 +1,24 @@
+import { expect, test } from "bun:test";
+import type { Node } from "../../../api/types/core.v1.ts";
+import { mayDetach, planAttachments, unmountPatienceMs } from "./plan.ts";
+
+test("an exclusive volume goes to one node, and only while no other has it", () => {
+  const plan = (present: string[]) => planAttachments({ wanted: ["a", "b"], present, isExclusive: true });
+  expect(plan([])).toEqual({ attach: ["a"], blocked: ["b"], detach: [] });
+  expect(plan(["b"])).toEqual({ attach: [], blocked: ["a"], detach: [] });
+  expect(plan(["c"])).toEqual({ attach: [], blocked: ["a", "b"], detach: ["c"] });
+});
+
+test.each([
+  { ready: "True", unwantedForMs: 10 * unmountPatienceMs, taint: "", may: false },
+  { ready: "Unknown", unwantedForMs: unmountPatienceMs - 1, taint: "", may: false },
+  { ready: "Unknown", unwantedForMs: unmountPatienceMs, taint: "", may: true },
+  { ready: "Unknown", unwantedForMs: 0, taint: "node.kubernetes.io/out-of-service", may: true },
+] as const)("a volume that a node has mounted: %j", ({ ready, unwantedForMs, taint, may }) => {
+  const node: Node = {
+    metadata: {},
+    spec: { taints: [{ key: taint, effect: "NoExecute" }] },
+    status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] },
+  };
+  expect(mayDetach({ node, volume: "v", unwantedForMs })).toBe(may);
+});

@@ -1,0 +1,63 @@
+/** To which nodes one volume is attached, and from which it is detached. Pure. */
+import { isConditionTrue } from "../../../api/index.ts";
+import type { Node, PersistentVolume, Pod } from "../../../api/types/core.v1.ts";
+import { isOutOfService } from "../pod-gc/plan.ts";
+import { isPodTerminal } from "../shared/pods.ts";
+
+/** As upstream: after this time a node that is not ready loses a volume that it has not unmounted. */
+export const unmountPatienceMs = 6 * 60_000;
+
+export interface AttachmentFacts {
+  /** Nodes whose pods need the volume, in the order in which they get it. */
+  readonly wanted: readonly string[];
+  /** Nodes with a VolumeAttachment, including those whose attachment is being deleted. */
+  readonly present: readonly string[];
+  readonly isExclusive: boolean;
+}
+
+export interface AttachmentPlan {
+  readonly attach: readonly string[];
+  /** Each still needs `mayDetach`. */
+  readonly detach: readonly string[];
+  /** These wait until another node has given the volume up. */
+  readonly blocked: readonly string[];
+}
+
+export function planAttachments({ wanted, present, isExclusive }: AttachmentFacts): AttachmentPlan {
+  const missing = wanted.filter((node) => !present.includes(node));
+  const room = isExclusive ? (present.length === 0 ? 1 : 0) : missing.length;
+  return {
+    attach: missing.slice(0, room),
+    blocked: missing.slice(room),
+    detach: present.filter((node) => !wanted.includes(node)),
+  };
+}
+
+/** Only one node at a time can have the volume. */
+export const isExclusive = ({ spec }: PersistentVolume): boolean =>
+  !spec?.accessModes?.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany");
+
+/** A deleted pod keeps its volumes until the kubelet reports that its containers have ended. */
+export function needsVolumes(pod: Pod): boolean {
+  if (!pod.spec?.nodeName || isPodTerminal(pod)) return false;
+  if (!pod.metadata.deletionTimestamp) return true;
+  const { initContainerStatuses = [], containerStatuses = [], ephemeralContainerStatuses = [] } = pod.status ?? {};
+  return [...initContainerStatuses, ...containerStatuses, ...ephemeralContainerStatuses].some(
+    ({ state }) => state?.running,
+  );
+}
+
+export interface DetachFacts {
+  /** Undefined: the Node is deleted. */
+  readonly node: Node | undefined;
+  /** As in `volumesInUse`. */
+  readonly volume: string;
+  /** Time since the last pod of the node stopped needing the volume. */
+  readonly unwantedForMs: number;
+}
+
+/** To detach a mounted volume can damage its file system, so a healthy node keeps it for any time. */
+export function mayDetach({ node, volume, unwantedForMs }: DetachFacts): boolean {
+  if (!node?.status?.volumesInUse?.includes(volume) || isOutOfService(node)) return true;
+  return !isConditionTrue(node.status.conditions, "Ready") && unwantedForMs >= unmountPatienceMs;
+}

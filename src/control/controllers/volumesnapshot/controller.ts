@@ -1,0 +1,236 @@
+/**
+ * Binds VolumeSnapshots and VolumeSnapshotContents, for all drivers. The snapshot itself is taken by the snapshotter of
+ * the driver, which acts on contents; that of local volumes is in `local-volumes`.
+ */
+import {
+  formatTime,
+  isBoundTo,
+  keyOf,
+  snapshotGroup,
+  snapshotResources,
+  type VolumeSnapshot,
+  type VolumeSnapshotContent,
+} from "../../../api/index.ts";
+import { type Informer, resourceReferences } from "../../../api/client/index.ts";
+import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+import {
+  type ControllerContext,
+  defineController,
+  eventPermission,
+  type KindControllerParts,
+  type PolicyRule,
+  watch,
+} from "../controller.ts";
+import {
+  addFinalizer,
+  createIfAbsent,
+  deleteObject,
+  ifFound,
+  removeFinalizer,
+  unlessChanged,
+  writeStatus,
+} from "../shared/writes.ts";
+import { withSnapshots } from "./definitions.ts";
+import {
+  beingDeletedAnnotation,
+  classOf,
+  contentNameOf,
+  finalizers,
+  isContentOf,
+  newContent,
+  restoredSnapshotOf,
+  SnapshotProblem,
+  statusOf,
+} from "./plan.ts";
+
+const { snapshots: snapshotResource, contents: contentResource, classes: classResource } = snapshotResources;
+const { persistentVolumeClaims: claimResource, persistentVolumes: volumeResource } = resourceReferences;
+
+const identity = "snapshot-controller";
+const bySourceClaim = "sourceClaim";
+const byRestoredSnapshot = "restoredSnapshot";
+/** Classes are read when they are needed, and not watched. */
+const problemRetryMs = 10_000;
+
+const permissions: readonly PolicyRule[] = [
+  {
+    apiGroups: [snapshotGroup],
+    resources: ["volumesnapshots", "volumesnapshots/status"],
+    verbs: ["get", "patch", "update"],
+  },
+  {
+    apiGroups: [snapshotGroup],
+    resources: ["volumesnapshotcontents"],
+    verbs: ["create", "delete", "get", "patch", "update"],
+  },
+  { apiGroups: [snapshotGroup], resources: ["volumesnapshotclasses"], verbs: ["list"] },
+  { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["patch"] },
+  { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["get"] },
+  eventPermission,
+];
+
+export const snapshotController = withSnapshots(
+  defineController({ name: identity, for: snapshotResource, concurrency: 2, permissions, setUp: setUpSnapshots }),
+);
+
+/** Keeps a content as long as its snapshot exists, and then tells the snapshotter that it may go. */
+export const snapshotContentController = withSnapshots(
+  defineController({
+    ...{ name: "snapshot-content-controller", identity, permissions },
+    for: contentResource,
+    concurrency: 2,
+    setUp: ({ client, informers }) => ({
+      watches: [watch(informers.informer(snapshotResource), (snapshot) => [contentNameOf(snapshot)])],
+      async reconcile(content) {
+        const { metadata, spec } = content;
+        if (!metadata.deletionTimestamp)
+          return void (await addFinalizer(client, contentResource, content, finalizers.content));
+        const { namespace, name = "" } = spec.volumeSnapshotRef;
+        const snapshot = await ifFound(client.get(snapshotResource, { namespace, name }));
+        if (!snapshot || snapshot.metadata.uid !== spec.volumeSnapshotRef.uid) await release(client, content);
+      },
+    }),
+  }),
+);
+
+/** Lets a claim go when all its snapshots are taken. */
+export const snapshotSourceController = withSnapshots(
+  defineController({
+    ...{ name: "snapshot-source-controller", identity, permissions },
+    for: claimResource,
+    filter: ({ metadata }) => metadata.finalizers?.includes(finalizers.claim) ?? false,
+    concurrency: 2,
+    setUp({ client, informers }) {
+      const snapshots = informers.informer(snapshotResource);
+      snapshots.addIndex(bySourceClaim, sourceKeysOf);
+      const isTaken = ({ metadata, status }: VolumeSnapshot) =>
+        status?.readyToUse === true || metadata.deletionTimestamp !== undefined;
+      return {
+        watches: [watch(snapshots, sourceKeysOf)],
+        async reconcile(claim, key) {
+          const isHeld = claim.metadata.finalizers?.includes(finalizers.claim);
+          if (isHeld && snapshots.byIndex(bySourceClaim, key).every(isTaken)) {
+            await removeFinalizer(client, claimResource, claim, finalizers.claim);
+          }
+        },
+      };
+    },
+  }),
+);
+
+const sourceKeysOf = ({ metadata, spec: { source } }: VolumeSnapshot): readonly string[] =>
+  source.persistentVolumeClaimName ? [`${metadata.namespace}/${source.persistentVolumeClaimName}`] : [];
+
+function restoredKeysOf(claim: PersistentVolumeClaim): readonly string[] {
+  const name = restoredSnapshotOf(claim);
+  return name ? [`${claim.metadata.namespace}/${name}`] : [];
+}
+
+async function release(client: ControllerContext["client"], { metadata }: VolumeSnapshotContent): Promise<void> {
+  if (metadata.annotations?.[beingDeletedAnnotation]) return;
+  const patch = { metadata: { uid: metadata.uid, annotations: { [beingDeletedAnnotation]: "yes" } } };
+  await ifFound(client.patch(contentResource, { name: metadata.name! }, patch, { type: "merge" }));
+}
+
+function setUpSnapshots(
+  { client, informers, recorder, world }: ControllerContext,
+  snapshots: Informer<VolumeSnapshot>,
+): KindControllerParts<VolumeSnapshot> {
+  const contents = informers.informer(contentResource);
+  const claims = informers.informer(claimResource);
+  snapshots.addIndex(bySourceClaim, sourceKeysOf);
+  claims.addIndex(byRestoredSnapshot, restoredKeysOf);
+
+  /** Each step that writes ends the pass: the write wakes the snapshot again. */
+  async function take(snapshot: VolumeSnapshot): Promise<void> {
+    const name = JSON.stringify(snapshot.spec.source.persistentVolumeClaimName);
+    const claim = claims.get(sourceKeysOf(snapshot)[0] ?? "");
+    if (!claim) throw new SnapshotProblem(`the PersistentVolumeClaim ${name} does not exist`);
+    if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(finalizers.claim)) {
+      throw new SnapshotProblem(`the PersistentVolumeClaim ${name} is being deleted`);
+    }
+    const volumeName = claim.status?.phase === "Bound" ? claim.spec!.volumeName! : undefined;
+    const volume = volumeName && (await ifFound(client.get(volumeResource, { name: volumeName })));
+    if (!volume || !isBoundTo(volume, claim))
+      throw new SnapshotProblem(`the PersistentVolumeClaim ${name} is not bound yet`);
+    if (!volume.spec?.csi) throw new SnapshotProblem("only local volumes and those of CSI drivers have snapshots");
+    const snapshotClass = classOf(snapshot, volume.spec.csi.driver, (await client.list(classResource)).items);
+    if (!snapshot.spec.volumeSnapshotClassName) {
+      const spec = { ...snapshot.spec, volumeSnapshotClassName: snapshotClass.metadata.name! };
+      return void (await unlessChanged(client.update(snapshotResource, { ...snapshot, spec })));
+    }
+    const content = newContent(snapshot, volume, snapshotClass);
+    if (await addFinalizer(client, claimResource, claim, finalizers.claim))
+      await createIfAbsent(client, contentResource, content);
+  }
+
+  async function bind(snapshot: VolumeSnapshot): Promise<void> {
+    const name = contentNameOf(snapshot);
+    const content = contents.get(name);
+    const isNew = snapshot.spec.source.persistentVolumeClaimName && !snapshot.status?.boundVolumeSnapshotContentName;
+    if (!content && isNew) return take(snapshot);
+    // One message for both cases, so that it tells nothing about the snapshots of other tenants.
+    if (!content || !isContentOf(content, snapshot)) {
+      throw new SnapshotProblem(`there is no VolumeSnapshotContent ${JSON.stringify(name)} for this snapshot`);
+    }
+    if (!content.spec.volumeSnapshotRef.uid) {
+      const volumeSnapshotRef = { ...content.spec.volumeSnapshotRef, uid: snapshot.metadata.uid! };
+      return void (await unlessChanged(
+        client.update(contentResource, { ...content, spec: { ...content.spec, volumeSnapshotRef } }),
+      ));
+    }
+    const written = await writeStatus(client, snapshotResource, snapshot, statusOf(content));
+    if (!written?.status?.readyToUse || snapshot.status?.readyToUse) return;
+    recorder.event(snapshot, {
+      type: "Normal",
+      reason: "SnapshotReady",
+      message: `Snapshot ${keyOf(snapshot)} is ready to use.`,
+    });
+  }
+
+  async function remove(snapshot: VolumeSnapshot): Promise<void> {
+    if (snapshot.status?.readyToUse && claims.byIndex(byRestoredSnapshot, keyOf(snapshot)).length > 0) {
+      const message = "Snapshot is being used to restore a PVC";
+      return recorder.event(snapshot, { type: "Warning", reason: "SnapshotDeletePending", message });
+    }
+    // The informer may lack a content that was created just now.
+    const content = await ifFound(client.get(contentResource, { name: contentNameOf(snapshot) }));
+    if (content && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid) {
+      await release(client, content);
+      // The snapshot stays until its data is gone.
+      if (content.spec.deletionPolicy === "Delete") return void (await deleteObject(client, contentResource, content));
+    }
+    const finalizer = [finalizers.source, finalizers.snapshot].find((each) =>
+      snapshot.metadata.finalizers?.includes(each),
+    );
+    if (finalizer) await removeFinalizer(client, snapshotResource, snapshot, finalizer);
+  }
+
+  async function report(snapshot: VolumeSnapshot, message: string): Promise<void> {
+    if (snapshot.status?.error?.message === message) return;
+    const error = { message, time: formatTime(world.clock.now()) };
+    await writeStatus(client, snapshotResource, snapshot, { ...snapshot.status, readyToUse: false, error });
+    recorder.event(snapshot, { type: "Warning", reason: "SnapshotContentCreationFailed", message });
+  }
+
+  return {
+    watches: [
+      watch(contents, ({ spec: { volumeSnapshotRef: to } }) => [`${to.namespace}/${to.name}`]),
+      watch(claims, (claim) => [
+        ...restoredKeysOf(claim),
+        ...snapshots.byIndex(bySourceClaim, keyOf(claim)).map(keyOf),
+      ]),
+    ],
+    async reconcile(found) {
+      if (found.metadata.deletionTimestamp) return void (await remove(found));
+      const snapshot = await addFinalizer(client, snapshotResource, found, finalizers.snapshot);
+      try {
+        return snapshot && void (await bind(snapshot));
+      } catch (error) {
+        if (!(error instanceof SnapshotProblem)) throw error;
+        await report(snapshot!, error.message);
+        return { requeueAfterMs: problemRetryMs };
+      }
+    },
+  };
+}

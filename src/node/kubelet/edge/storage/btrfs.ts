@@ -1,0 +1,47 @@
+/** Subvolumes, snapshots and qgroups (linux/btrfs.h). */
+import { statfsSync, statSync } from "node:fs";
+import { basename, dirname } from "node:path/posix";
+import { controlDirectory, withDirectory } from "./directory-calls.ts";
+
+const magic = 0x9123683e;
+/** The inode of the top directory of each subvolume. */
+const rootInode = 256;
+const requests = { snapshot: 0x50009401, create: 0x5000940e, destroy: 0x5000940f, limit: 0x8030942b } as const;
+const limitReferenced = 1n;
+
+export const isBtrfs = (path: string): boolean => statfsSync(path).type >>> 0 === magic;
+
+export const isSubvolume = (path: string): boolean => isBtrfs(path) && statSync(path).ino === rootInode;
+
+export function createSubvolume(path: string): void {
+  controlDirectory(dirname(path), requests.create, volumeArguments(path, 0));
+}
+
+/** Atomic, and on disk when it returns. */
+export function snapshot(from: string, to: string): void {
+  withDirectory(from, (source) => controlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source)));
+}
+
+/** False if the files must be removed one by one: a container has made a subvolume inside. */
+export function destroySubvolume(path: string): boolean {
+  if (controlDirectory(dirname(path), requests.destroy, volumeArguments(path, 0), ["ENOTEMPTY", "EPERM"])) return true;
+  // To delete a file takes space, too.
+  limitSubvolume(path, -1);
+  return false;
+}
+
+/** -1: no limit. Returns why the limit is not enforced, if it is not. */
+export function limitSubvolume(path: string, sizeBytes: number): string | undefined {
+  // struct btrfs_ioctl_qgroup_limit_args; the qgroup 0 is that of the subvolume.
+  const limit = BigInt64Array.of(0n, limitReferenced, BigInt(sizeBytes), 0n, 0n, 0n);
+  const isSet = controlDirectory(path, requests.limit, new Uint8Array(limit.buffer), ["ENOTCONN", "EPERM"]);
+  return isSet ? undefined : 'quotas are off; run "btrfs quota enable" for the file system of the data directory';
+}
+
+/** struct btrfs_ioctl_vol_args */
+function volumeArguments(path: string, source: number): Uint8Array {
+  const bytes = Buffer.alloc(4096);
+  bytes.writeBigInt64LE(BigInt(source));
+  bytes.write(basename(path), 8);
+  return bytes;
+}

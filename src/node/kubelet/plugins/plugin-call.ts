@@ -1,0 +1,19 @@
+/** Calls to the plugins of the kubelet: drivers of devices and of volumes. */
+import type { World } from "../../../lib/base/index.ts";
+import { callSocket, type ClientMethod, type Init } from "../../../lib/grpc/index.ts";
+
+export interface PluginMethod<Request, Response> extends ClientMethod<Request, Response> {
+  /** Default: 10 seconds. */
+  readonly timeoutMs?: number;
+}
+
+/** One call to the plugin that listens on the socket. Rejects with an RpcError, or when no plugin listens. */
+export type PluginCall = <Request, Response>(
+  path: string,
+  method: PluginMethod<Request, Response>,
+  request: Init<Request>,
+) => Promise<Response>;
+
+export function createPluginCall(world: World): PluginCall {
+  return (path, method, request) => callSocket(world, { path, timeoutMs: method.timeoutMs ?? 10_000 }, method, request);
+}

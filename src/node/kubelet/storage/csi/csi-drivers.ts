@@ -1,0 +1,166 @@
+/**
+ * The CSI drivers on this node, and what the cluster knows about them: the CSINode, from which the scheduler and the
+ * sidecars read ids, limits and topology, and the labels and the annotation of the Node.
+ */
+import { semanticallyEqual } from "../../../../api/index.ts";
+import { type Client, ifFound, resourceReferences } from "../../../../api/client/index.ts";
+import type { Node } from "../../../../api/types/core.v1.ts";
+import type { CSINode, CSINodeDriver } from "../../../../api/types/storage.v1.ts";
+import { type Cancel, KeyedLock, type World } from "../../../../lib/base/index.ts";
+import type { PluginCall } from "../../plugins/plugin-call.ts";
+import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../../plugins/plugin-registry.ts";
+import type { PluginInfo } from "../../plugins/registration-api.ts";
+import { type NodeInfo, nodeService } from "./node-api.ts";
+
+export interface CsiDriver {
+  /** Path of its socket. */
+  readonly endpoint: string;
+}
+
+export interface CsiDriversOptions {
+  readonly world: World;
+  readonly client: Client;
+  readonly nodeName: string;
+  readonly plugins: PluginRegistry;
+  readonly call: PluginCall;
+}
+
+const { csiNodes, csiDrivers, nodes } = resourceReferences;
+const nodeIdAnnotation = "csi.volume.kubernetes.io/nodeid";
+/** The objects are written again after this time, because a Node that is deleted and registers again has lost them. */
+const renewalMs = 60_000;
+const int32Max = 2 ** 31 - 1;
+
+export class CsiDrivers {
+  readonly #options: CsiDriversOptions;
+  readonly #registered: Plugins<CsiDriver>;
+  readonly #writes = new KeyedLock();
+  /** By name of the driver; the empty name for the clean-up after a start. */
+  readonly #timers = new Map<string, Cancel>();
+  #isStopped = false;
+
+  constructor(options: CsiDriversOptions) {
+    this.#options = options;
+    this.#registered = options.plugins.handle({
+      type: "CSIPlugin",
+      accept: (plugin) => this.#accept(plugin),
+      onRemoved: (name) => this.#after(name, 0, () => this.#withdraw(name)),
+    });
+  }
+
+  /** Rejects if the driver is not registered. */
+  async find(name: string): Promise<CsiDriver> {
+    const driver = await this.#registered.find(name);
+    if (!driver) throw new Error(`driver name ${name} not found in the list of registered CSI drivers`);
+    return driver;
+  }
+
+  start(): void {
+    // For drivers that went away while the kubelet was down.
+    this.#after("", pluginAbsenceMs, async () => {
+      for (const { name } of (await this.#read())?.spec.drivers ?? []) await this.#withdraw(name);
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const cancel of this.#timers.values()) cancel();
+  }
+
+  async #accept({ name, endpoint, supportedVersions }: PluginInfo): Promise<CsiDriver> {
+    if (!supportedVersions.some((each) => /^v?1\.\d/.test(each))) {
+      throw new Error(`none of the versions ${supportedVersions.join(", ")} is supported, but CSI 1.x`);
+    }
+    const info = await this.#options.call(endpoint, nodeService.getInfo, {});
+    if (info.nodeId === "") throw new Error(`CSI driver ${name} has answered NodeGetInfo without a node id`);
+    await this.#announce(name, info);
+    return { endpoint };
+  }
+
+  /** A driver with `nodeAllocatableUpdatePeriodSeconds` is asked for its limit again and again (KEP-4876). */
+  async #announce(name: string, info: NodeInfo): Promise<void> {
+    const { client, call } = this.#options;
+    const object = await ifFound(client.get(csiDrivers, { name }));
+    const periodSeconds = object?.spec.nodeAllocatableUpdatePeriodSeconds;
+    await this.#writes.run("", () => this.#write(name, info));
+    this.#after(name, periodSeconds ? periodSeconds * 1000 : renewalMs, async () => {
+      const driver = this.#registered.get(name);
+      if (!driver) return this.#withdraw(name);
+      await this.#announce(name, periodSeconds ? await call(driver.endpoint, nodeService.getInfo, {}) : info);
+    });
+  }
+
+  #withdraw(name: string): Promise<void> {
+    return this.#writes.run("", async () => {
+      // While a driver registers, it has a timer but is not in the registry yet.
+      if (!this.#registered.get(name) && !this.#timers.has(name)) await this.#write(name, undefined);
+    });
+  }
+
+  /** Without `info`, the driver is removed. Its labels stay, as upstream: other drivers may share them. */
+  async #write(name: string, info: NodeInfo | undefined): Promise<void> {
+    const { client, nodeName } = this.#options;
+    const node = await client.get(nodes, { name: nodeName });
+    const labels = labelsOf(node, info);
+    let object = (await this.#read()) ?? (await client.create(csiNodes, newCsiNode(node)));
+    const others = (object.spec.drivers ?? []).filter((each) => each.name !== name);
+    const wanted = info && entryOf(name, info);
+    const present = object.spec.drivers?.find((each) => each.name === name);
+    const drivers = wanted ? [...others, wanted] : others;
+    const ids = drivers.map((each) => [each.name, each.nodeID]).toSorted();
+    const annotation = ids.length > 0 ? JSON.stringify(Object.fromEntries(ids)) : undefined;
+    if (Object.keys(labels).length > 0 || annotation !== node.metadata.annotations?.[nodeIdAnnotation]) {
+      const metadata = { labels, annotations: { [nodeIdAnnotation]: annotation ?? null } };
+      await client.patch(nodes, { name: nodeName }, { metadata }, { type: "merge" });
+    }
+    const { ownerReferences } = newCsiNode(node).metadata;
+    if (semanticallyEqual([present, object.metadata.ownerReferences], [wanted, ownerReferences])) return;
+    // Entries are immutable, except for their limits.
+    if (present && wanted && !semanticallyEqual({ ...present, allocatable: wanted.allocatable }, wanted)) {
+      object = await client.update(csiNodes, { ...object, spec: { drivers: others } });
+    }
+    await client.update(csiNodes, { ...object, metadata: { ...object.metadata, ownerReferences }, spec: { drivers } });
+  }
+
+  #read(): Promise<CSINode | undefined> {
+    return ifFound(this.#options.client.get(csiNodes, { name: this.#options.nodeName }));
+  }
+
+  /** Replaces the timer of the driver. `act` is repeated until it succeeds. */
+  #after(name: string, delayMs: number, act: () => Promise<void>): void {
+    const { world } = this.#options;
+    this.#timers.get(name)?.();
+    if (this.#isStopped) return;
+    const run = () => {
+      this.#timers.delete(name);
+      act().catch((error: unknown) => {
+        world.log.warn("the CSINode was not written", { driver: name, error });
+        if (!this.#timers.has(name)) this.#after(name, renewalMs, act);
+      });
+    };
+    this.#timers.set(name, world.clock.after(delayMs, run));
+  }
+}
+
+/** The topology labels that the Node lacks. Throws if it has one with another value. */
+function labelsOf({ metadata: { labels = {} } }: Node, info: NodeInfo | undefined): Record<string, string> {
+  const missing = (info?.topology?.segments ?? []).filter(({ key, value }) => labels[key] !== value);
+  const other = missing.find(({ key }) => Object.hasOwn(labels, key));
+  if (other) {
+    const [reported, existing] = [other.value, labels[other.key]].map((value) => `"${other.key}":"${value}"`);
+    throw new Error(`detected topology value collision: driver reported ${reported} but existing label is ${existing}`);
+  }
+  return Object.fromEntries(missing.map(({ key, value }) => [key, value]));
+}
+
+const entryOf = (name: string, { nodeId, maxVolumesPerNode, topology }: NodeInfo): CSINodeDriver => ({
+  name,
+  nodeID: nodeId,
+  topologyKeys: (topology?.segments ?? []).map(({ key }) => key).toSorted(),
+  ...(maxVolumesPerNode > 0 ? { allocatable: { count: Math.min(maxVolumesPerNode, int32Max) } } : {}),
+});
+
+const newCsiNode = ({ metadata: { name = "", uid = "" } }: Node): CSINode => ({
+  metadata: { name, ownerReferences: [{ apiVersion: "v1", kind: "Node", name, uid }] },
+  spec: { drivers: [] },
+});

@@ -1,0 +1,287 @@
+/**
+ * The volumes of CSI drivers. For one volume, one step happens at a time:
+ *
+ *   record ──► in `volumesInUse` ──► attached ──► stage (once for the node) ──► publish (for each pod)
+ *   unpublish ──► unstage (after the last pod) ──► no record ──► not in `volumesInUse`
+ *
+ * The controller detaches only volumes that are not in `volumesInUse`. So the node reports a volume before it looks at
+ * the attachment, and no volume is detached while it is mounted.
+ */
+import { dirname } from "node:path/posix";
+import { attachmentName, csiDigest, isReason, storageBytes, uniqueVolumeName } from "../../../../api/index.ts";
+import { type Client, ifFound, resourceReferences } from "../../../../api/client/index.ts";
+import type { Node, PersistentVolume, Pod } from "../../../../api/types/core.v1.ts";
+import type { CSIDriver } from "../../../../api/types/storage.v1.ts";
+import { KeyedLock, sleep, type World } from "../../../../lib/base/index.ts";
+import { type Code, type Init, RpcError } from "../../../../lib/grpc/index.ts";
+import type { KubeletHost } from "../../host.ts";
+import type { PluginCall, PluginMethod } from "../../plugins/plugin-call.ts";
+import type { FileSystemUsage } from "../../stats/machine-usage.ts";
+import { InfeasibleError, type ReadyVolume, type VolumePlugin, type VolumeRequest } from "../volume-plugin.ts";
+import { readSecret, requestTokens } from "./credentials.ts";
+import type { CsiDrivers } from "./csi-drivers.ts";
+import { entriesOf, nodeCapabilities, nodeService, usageUnits } from "./node-api.ts";
+import { type CsiPlan, digestInputOf, planCsiVolume } from "./plan.ts";
+import { type VolumeRecord, VolumeRecords } from "./volume-records.ts";
+
+export interface CsiVolumesOptions {
+  readonly world: World;
+  readonly client: Client;
+  readonly host: KubeletHost;
+  readonly nodeName: string;
+  readonly drivers: CsiDrivers;
+  readonly call: PluginCall;
+  /** Where drivers expect the kubelet. */
+  readonly root: string;
+  /** As last read or written. */
+  readonly node: () => Node | undefined;
+  /** `inUse` has changed. */
+  readonly onInUseChanged: () => void;
+}
+
+const republishMs = 60_000;
+/** A node may not watch VolumeAttachments, so it asks: often at first, then once a second. */
+const attachmentPoll = { firstMs: 20, maxMs: 1_000, patienceMs: 120_000 } as const;
+/** After these the driver may still be at work, or may have finished unseen. After others it has mounted nothing. */
+const uncertainCodes: readonly Code[] = ["Canceled", "DeadlineExceeded", "Unavailable", "ResourceExhausted", "Aborted"];
+const infeasibleCodes: readonly Code[] = ["InvalidArgument", "OutOfRange", "NotFound"];
+
+export class CsiVolumes implements VolumePlugin {
+  readonly #options: CsiVolumesOptions;
+  readonly #records: VolumeRecords;
+  /** By unique name of the volume. */
+  readonly #locks = new KeyedLock();
+  /** Staging paths that this process has seen succeed. Records do not tell, because the machine may have restarted. */
+  readonly #staged = new Set<string>();
+
+  constructor(options: CsiVolumesOptions) {
+    this.#options = options;
+    this.#records = new VolumeRecords({ ...options, log: options.world.log });
+  }
+
+  /** To be called before the Node's status is written, so that mounted volumes are never missing in it. */
+  load(): Promise<void> {
+    return this.#records.load();
+  }
+
+  /** For `volumesInUse` of the Node. */
+  get inUse(): readonly string[] {
+    return [...new Set(this.#records.all.filter(({ attachmentID }) => attachmentID).map(uniqueNameOf))].toSorted();
+  }
+
+  podUids(): readonly string[] {
+    return this.#records.all.map(({ podUid }) => podUid);
+  }
+
+  setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined {
+    const source = request.volume.csi ?? request.persistent?.spec?.csi;
+    return source && this.#setUp(source.driver, request);
+  }
+
+  async tearDown(podUid: string): Promise<void> {
+    const failures: unknown[] = [];
+    for (const record of this.#records.all.filter((each) => each.podUid === podUid)) {
+      await this.#locks
+        .run(uniqueNameOf(record), () => this.#release(record))
+        .catch((error: unknown) => failures.push(error));
+    }
+    if (failures.length > 0) throw failures[0];
+  }
+
+  async #setUp(driver: string, request: VolumeRequest): Promise<ReadyVolume> {
+    const { world, client, root } = this.#options;
+    const answer = await this.#call(driver, nodeService.getCapabilities, {});
+    const capabilities = new Set(answer.capabilities.flatMap(({ rpc }) => rpc?.type ?? []));
+    const object = await ifFound(client.get(resourceReferences.csiDrivers, { name: driver }));
+    const digest = await csiDigest(digestInputOf(request));
+    const plan = planCsiVolume({ ...request, object, capabilities, root, digest });
+    const record = await this.#record(plan, request);
+    const publishContext = plan.needsAttachment ? await this.#awaitAttachment(record, request.signal) : {};
+    await this.#locks.run(uniqueNameOf(record), async () => {
+      if (plan.stagingPath && !this.#staged.has(plan.stagingPath)) await this.#stage(plan, record, publishContext);
+      await this.#publish(plan, record, { publishContext, object, pod: request.pod });
+    });
+    return {
+      ...{ path: plan.targetPath, readOnly: plan.readOnly, takesGroup: plan.takesGroup },
+      ...(object?.spec.requiresRepublish ? { refreshAtMs: world.clock.now() + republishMs } : {}),
+      usage: async () => (capabilities.has(nodeCapabilities.stats) ? this.#usage(plan) : undefined),
+      expand: (volume) =>
+        capabilities.has(nodeCapabilities.expand)
+          ? this.#expand(plan, volume)
+          : Promise.reject(new InfeasibleError("NodeExpand is not supported by the CSI driver")),
+    };
+  }
+
+  async #record(plan: CsiPlan, { pod, persistent }: VolumeRequest): Promise<VolumeRecord> {
+    const { nodeName, onInUseChanged } = this.#options;
+    const name = { podUid: pod.metadata.uid!, specVolID: plan.name };
+    const known = this.#records.get(name);
+    if (known && known.volumeHandle !== plan.volumeHandle) {
+      throw new Error(
+        `an inline volume and a PersistentVolume of the pod are both named ${plan.name}; rename the inline volume`,
+      );
+    }
+    const record = await this.#records.save({
+      ...{ stagedAt: "", publishedAt: "", ...known, ...name },
+      ...{ driverName: plan.driver, volumeHandle: plan.volumeHandle, nodeName },
+      attachmentID: plan.needsAttachment ? await attachmentName(plan, nodeName) : "",
+      volumeLifecycleMode: persistent ? "Persistent" : "Ephemeral",
+    });
+    if (plan.needsAttachment) onInUseChanged();
+    return record;
+  }
+
+  /** Resolves with what the driver has said about the attachment. */
+  async #awaitAttachment(record: VolumeRecord, signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
+    const { world, client, node } = this.#options;
+    const endMs = world.clock.monotonicMs() + attachmentPoll.patienceMs;
+    for (let pauseMs: number = attachmentPoll.firstMs; ; pauseMs = Math.min(pauseMs * 2, attachmentPoll.maxMs)) {
+      signal.throwIfAborted();
+      const isReported = node()?.status?.volumesInUse?.includes(uniqueNameOf(record)) === true;
+      const attachment = await client
+        .get(resourceReferences.volumeAttachments, { name: record.attachmentID })
+        .catch((error: unknown) => {
+          // A node is not told that an attachment does not exist.
+          if (!isReason(error, "NotFound", "Forbidden")) throw error;
+        });
+      const { attached, attachmentMetadata = {}, attachError } = attachment?.status ?? {};
+      if (isReported && attached && !attachment?.metadata.deletionTimestamp) return attachmentMetadata;
+      if (world.clock.monotonicMs() >= endMs) {
+        throw new Error(
+          `timed out waiting for VolumeAttachment ${record.attachmentID}: ${attachError?.message ?? "not attached"}`,
+        );
+      }
+      await sleep(world.clock, pauseMs);
+    }
+  }
+
+  async #stage(plan: CsiPlan, record: VolumeRecord, publishContext: Readonly<Record<string, string>>): Promise<void> {
+    const { client, host } = this.#options;
+    const { stagingPath, capability } = plan;
+    const secrets = entriesOf(await readSecret(client, plan.stageSecret));
+    await this.#mount(record, { stagedAt: stagingPath }, async () => {
+      await host.storage.makeMountPoint(stagingPath);
+      await this.#call(plan.driver, nodeService.stage, {
+        ...{ volumeId: plan.volumeHandle, stagingPath, capability, secrets },
+        ...{ publishContext: entriesOf(publishContext), volumeContext: entriesOf(plan.attributes) },
+      });
+    });
+    this.#staged.add(stagingPath);
+  }
+
+  async #publish(plan: CsiPlan, record: VolumeRecord, { publishContext, object, pod }: PublishFacts): Promise<void> {
+    const { client, host } = this.#options;
+    const { stagingPath, targetPath, capability, readOnly } = plan;
+    await this.#records.save({ ...this.#records.get(record)!, stagedAt: stagingPath });
+    const tokens = await requestTokens(client, pod, object);
+    const isSecret = object?.spec.serviceAccountTokenInSecrets === true;
+    const secrets = entriesOf({ ...(await readSecret(client, plan.publishSecret)), ...(isSecret && tokens) });
+    const volumeContext = entriesOf({ ...plan.attributes, ...plan.podInfo, ...(!isSecret && tokens) });
+    await this.#mount(record, { publishedAt: targetPath }, async () => {
+      // The driver creates the target itself.
+      await host.storage.makeMountPoint(dirname(targetPath));
+      await this.#call(plan.driver, nodeService.publish, {
+        ...{ volumeId: plan.volumeHandle, stagingPath, targetPath, capability, readOnly },
+        ...{ publishContext: entriesOf(publishContext), secrets, volumeContext },
+      });
+    });
+  }
+
+  /** Records the path for the time of the call, and keeps it unless the call has certainly mounted nothing. */
+  async #mount(
+    name: VolumeRecord,
+    change: { stagedAt: string } | { publishedAt: string },
+    call: () => Promise<void>,
+  ): Promise<void> {
+    const before = this.#records.get(name)!;
+    const during = await this.#records.save({ ...before, ...change });
+    try {
+      await call();
+    } catch (error) {
+      const isCertain = error instanceof RpcError && !uncertainCodes.includes(error.code);
+      if (!isCertain) throw error;
+      const path = "stagedAt" in change ? during.stagedAt : during.publishedAt;
+      await this.#records.save(before);
+      const isInUse = this.#records.all.some((each) => each.stagedAt === path || each.publishedAt === path);
+      if (!isInUse) await this.#removeMountPoint(path);
+      throw error;
+    }
+  }
+
+  async #release(name: VolumeRecord): Promise<void> {
+    const record = this.#records.get(name);
+    if (!record) return;
+    const { driverName, volumeHandle: volumeId, publishedAt: targetPath, stagedAt: stagingPath } = record;
+    if (targetPath) {
+      await this.#call(driverName, nodeService.unpublish, { volumeId, targetPath }).catch(unlessVolumeIsGone);
+      await this.#removeMountPoint(targetPath);
+      await this.#records.save({ ...record, publishedAt: "" });
+    }
+    const isLast = this.#records.all.filter(({ stagedAt }) => stagedAt === stagingPath).length === 1;
+    if (stagingPath && isLast) {
+      this.#staged.delete(stagingPath);
+      await this.#call(driverName, nodeService.unstage, { volumeId, stagingPath }).catch(unlessVolumeIsGone);
+      await this.#removeMountPoint(stagingPath);
+    }
+    await this.#records.remove(record);
+    if (record.attachmentID) this.#options.onInUseChanged();
+  }
+
+  /** The directory of the volume goes with it. Those above stay, because drivers may have them mounted. */
+  #removeMountPoint(path: string): Promise<void> {
+    return this.#options.host.storage.removeMountPoint(path, dirname(dirname(path)));
+  }
+
+  async #usage({ driver, volumeHandle, targetPath, stagingPath }: CsiPlan): Promise<FileSystemUsage | undefined> {
+    const request = { volumeId: volumeHandle, volumePath: targetPath, stagingPath };
+    const { usage } = await this.#call(driver, nodeService.getVolumeStats, request);
+    const [bytes, inodes] = [usageUnits.bytes, usageUnits.inodes].map((unit) =>
+      usage.find((each) => each.unit === unit),
+    );
+    if (!bytes) return undefined;
+    return {
+      ...{ device: "", totalBytes: bytes.total, availableBytes: bytes.available, usedBytes: bytes.used },
+      ...{ inodes: inodes?.total ?? 0, inodesFree: inodes?.available ?? 0 },
+    };
+  }
+
+  async #expand(plan: CsiPlan, { spec }: PersistentVolume): Promise<void> {
+    const { volumeHandle: volumeId, targetPath: volumePath, stagingPath, capability } = plan;
+    const secrets = entriesOf(await readSecret(this.#options.client, spec!.csi!.nodeExpandSecretRef));
+    const capacityRange = { requiredBytes: storageBytes(spec!.capacity) };
+    const request = { volumeId, volumePath, stagingPath, capability, secrets, capacityRange };
+    try {
+      await this.#locks.run(uniqueVolumeName(plan), () => this.#call(plan.driver, nodeService.expand, request));
+    } catch (error) {
+      const isInfeasible = error instanceof RpcError && infeasibleCodes.includes(error.code);
+      throw isInfeasible ? new InfeasibleError(error.message, { cause: error }) : error;
+    }
+  }
+
+  /** Messages have the form of Go's gRPC, which users know from the issues of drivers. */
+  async #call<Request, Response>(
+    driver: string,
+    method: PluginMethod<Request, Response>,
+    request: Init<Request>,
+  ): Promise<Response> {
+    const { endpoint } = await this.#options.drivers.find(driver);
+    return this.#options.call(endpoint, method, request).catch((error: unknown) => {
+      if (!(error instanceof RpcError)) throw error;
+      throw new RpcError(error.code, `rpc error: code = ${error.code} desc = ${error.message}`, { cause: error });
+    });
+  }
+}
+
+interface PublishFacts {
+  readonly publishContext: Readonly<Record<string, string>>;
+  readonly object: CSIDriver | undefined;
+  readonly pod: Pod;
+}
+
+const uniqueNameOf = ({ driverName, volumeHandle }: VolumeRecord): string =>
+  uniqueVolumeName({ driver: driverName, volumeHandle });
+
+/** A driver that has lost the volume cannot unmount it. The kubelet then detaches the mount itself. */
+function unlessVolumeIsGone(error: unknown): void {
+  if (!(error instanceof RpcError && error.code === "NotFound")) throw error;
+}

@@ -1,0 +1,85 @@
+/**
+ * What drivers may have mounted for the pods of this node. A path is recorded before a driver is asked to mount it, so a
+ * kubelet that starts again can undo every mount without the API.
+ */
+import type { Logger } from "../../../../lib/base/index.ts";
+import type { KubeletHost } from "../../host.ts";
+import { csiDirectoryOf } from "./plan.ts";
+
+/** The file is upstream's `vol_data.json`, which some drivers read as a map of strings. The last three keys are ours. */
+export interface VolumeRecord {
+  readonly specVolID: string;
+  readonly volumeHandle: string;
+  readonly driverName: string;
+  readonly nodeName: string;
+  /** Name of the VolumeAttachment; empty if the volume needs none. */
+  readonly attachmentID: string;
+  readonly volumeLifecycleMode: "Persistent" | "Ephemeral";
+  readonly podUid: string;
+  /** Empty if the driver has certainly mounted nothing. */
+  readonly stagedAt: string;
+  readonly publishedAt: string;
+}
+
+export interface VolumeRecordsOptions {
+  readonly host: KubeletHost;
+  readonly log: Logger;
+  readonly root: string;
+  readonly nodeName: string;
+}
+
+type RecordName = Pick<VolumeRecord, "podUid" | "specVolID">;
+
+export class VolumeRecords {
+  readonly #options: VolumeRecordsOptions;
+  /** By path of the file. */
+  readonly #records = new Map<string, VolumeRecord>();
+
+  constructor(options: VolumeRecordsOptions) {
+    this.#options = options;
+  }
+
+  get all(): readonly VolumeRecord[] {
+    return [...this.#records.values()];
+  }
+
+  get(name: RecordName): VolumeRecord | undefined {
+    return this.#records.get(this.#fileOf(name));
+  }
+
+  async save(record: VolumeRecord): Promise<VolumeRecord> {
+    const file = this.#fileOf(record);
+    const text = JSON.stringify(record);
+    if (text !== JSON.stringify(this.#records.get(file))) await this.#options.host.writeFile(file, text, 0o640);
+    this.#records.set(file, record);
+    return record;
+  }
+
+  async remove(name: RecordName): Promise<void> {
+    const { host, root } = this.#options;
+    await host.storage.removeMountPoint(this.#fileOf(name), `${root}/pods`);
+    this.#records.delete(this.#fileOf(name));
+  }
+
+  /** Reads the records of the last run. Those of another kubelet with the same root are left alone. */
+  async load(): Promise<void> {
+    const { host, root, log, nodeName } = this.#options;
+    for (const podUid of await host.list(`${root}/pods`)) {
+      for (const specVolID of await host.list(csiDirectoryOf(root, podUid))) {
+        const file = this.#fileOf({ podUid, specVolID });
+        try {
+          const content = await host.readFile(file);
+          const record = content && (JSON.parse(new TextDecoder().decode(content)) as VolumeRecord);
+          if (record?.podUid === podUid && record.nodeName === nodeName) this.#records.set(file, record);
+        } catch (error) {
+          // Only a power failure damages the file, and that has ended the mounts, too.
+          log.warn("the record of a CSI volume is damaged", { file, error });
+        }
+      }
+    }
+  }
+
+  #fileOf({ podUid, specVolID }: RecordName): string {
+    return `${csiDirectoryOf(this.#options.root, podUid)}/${specVolID}/vol_data.json`;
+  }
+}

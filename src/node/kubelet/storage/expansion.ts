@@ -1,0 +1,82 @@
+/**
+ * The node's part of the expansion of a volume, and its report in the status of the claim (KEP-1790):
+ *
+ *   NodeResizePending ──► NodeResizeInProgress ──► new capacity
+ *                                  └──► NodeResizeInfeasible, until the user changes the request
+ */
+import { formatTime, semanticallyEqual, setCondition, storageBytes } from "../../../api/index.ts";
+import { type Client, resourceReferences } from "../../../api/client/index.ts";
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  PersistentVolumeClaimStatus,
+} from "../../../api/types/core.v1.ts";
+import { errorMessage, type World } from "../../../lib/base/index.ts";
+import { InfeasibleError } from "./volume-plugin.ts";
+
+const { persistentVolumeClaims, persistentVolumes } = resourceReferences;
+
+const resizeConditions = ["Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError"];
+
+const isPending = ({ status }: PersistentVolumeClaim): boolean =>
+  ["NodeResizePending", "NodeResizeInProgress"].includes(status?.allocatedResourceStatuses?.["storage"] ?? "");
+
+/** The first node that expands a shared volume completes the claim. The other nodes follow its capacity. */
+export function needsExpansion(claim: PersistentVolumeClaim, knownBytes: number): boolean {
+  if (isPending(claim)) return true;
+  if (claim.metadata.annotations?.["volume.kubernetes.io/node-expansion-not-required"] !== undefined) return false;
+  return claim.spec!.accessModes!.includes("ReadWriteMany") && storageBytes(claim.status?.capacity) > knownBytes;
+}
+
+export interface Expansion {
+  readonly world: World;
+  readonly client: Client;
+  readonly claim: PersistentVolumeClaim;
+  readonly knownBytes: number;
+  readonly expand: (volume: PersistentVolume) => Promise<void>;
+}
+
+/** Resolves with the new size; undefined if the claim does not need an expansion any more. */
+export async function expandOnNode({
+  world,
+  client,
+  knownBytes,
+  expand,
+  ...of
+}: Expansion): Promise<number | undefined> {
+  const { name = "", namespace } = of.claim.metadata;
+  // The watch may be behind this node's own writes.
+  let claim = await client.get(persistentVolumeClaims, { name, namespace });
+  if (!needsExpansion(claim, knownBytes)) return undefined;
+  const volume = await client.get(persistentVolumes, { name: claim.spec!.volumeName! });
+  const isFirst = isPending(claim);
+  const report = async (change: Partial<Record<keyof PersistentVolumeClaimStatus, unknown>>) => {
+    const status = { ...claim.status, ...change } as PersistentVolumeClaimStatus;
+    if (!isFirst || semanticallyEqual(status, claim.status)) return;
+    claim = await client.update(persistentVolumeClaims, { ...claim, status }, { subresource: "status" });
+  };
+  await report({ allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
+  try {
+    await expand(volume);
+  } catch (error) {
+    // Each change of the claim starts another try. So only the first failure is written, however messages vary.
+    const isInfeasible = error instanceof InfeasibleError;
+    if (!isInfeasible && claim.status?.conditions?.some(({ type }) => type === "NodeResizeError")) throw error;
+    const failure = {
+      type: "NodeResizeError",
+      status: "True",
+      message: `failed to expand pvc with ${errorMessage(error)}`,
+    } as const;
+    await report({
+      conditions: setCondition(claim.status?.conditions, failure, formatTime(world.clock.now())),
+      ...(isInfeasible ? { allocatedResourceStatuses: { storage: "NodeResizeInfeasible" } } : {}),
+    });
+    throw error;
+  }
+  await report({
+    capacity: volume.spec!.capacity,
+    allocatedResourceStatuses: undefined,
+    conditions: claim.status?.conditions?.filter(({ type }) => !resizeConditions.includes(type)),
+  });
+  return storageBytes(volume.spec!.capacity);
+}

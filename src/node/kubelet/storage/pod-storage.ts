@@ -1,0 +1,185 @@
+/** The volumes of pods that plugins provide: those of claims, and inline CSI and NFS volumes. */
+import { isBoundTo, isReason, storageBytes } from "../../../api/index.ts";
+import { type Client, resourceReferences } from "../../../api/client/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "../../../api/types/core.v1.ts";
+import { errorMessage, within, type World } from "../../../lib/base/index.ts";
+import type { KubeletEvents } from "../events.ts";
+import type { KubeletHost } from "../host.ts";
+import { claimNameOf, specOf } from "../pod/pod-spec.ts";
+import type { FileSystemUsage } from "../stats/machine-usage.ts";
+import type { ClaimSample } from "../stats/sampler.ts";
+import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
+import { expandOnNode, needsExpansion } from "./expansion.ts";
+import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
+
+export interface PodStorageOptions {
+  readonly world: World;
+  readonly client: Client;
+  readonly host: KubeletHost;
+  readonly events: KubeletEvents;
+  readonly references: ReferenceCache;
+  readonly plugins: readonly VolumePlugin[];
+}
+
+export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: Volume): boolean =>
+  (persistentVolumeClaim ?? ephemeral ?? csi ?? nfs) !== undefined;
+
+interface Entry {
+  ready: ReadyVolume;
+  readonly persistent: PersistentVolume | undefined;
+  /** The capacity that this node knows the volume with. */
+  sizeBytes: number;
+  /** At most one measurement is under way, however long the volume hangs. */
+  measured?: { readonly usage: Promise<FileSystemUsage | undefined>; validUntilMs: number };
+}
+
+const expansionRetryMs = 10_000;
+const usageValidMs = 10_000;
+/** A slow volume is left out of a report, and holds up no other figures. */
+const usageWaitMs = 1_000;
+
+export class PodStorage {
+  readonly #options: PodStorageOptions;
+  /** By uid of the pod and name of the volume. */
+  readonly #pods = new Map<string, Map<string, Entry>>();
+
+  constructor(options: PodStorageOptions) {
+    this.#options = options;
+  }
+
+  /** Does what the volume needs now. Resolves with the time at which it needs another call, if it does. */
+  async setUp(pod: Pod, volume: Volume, signal: AbortSignal): Promise<number | undefined> {
+    const entries = this.#pods.get(pod.metadata.uid!) ?? new Map<string, Entry>();
+    this.#pods.set(pod.metadata.uid!, entries);
+    const request = { pod, volume, signal, readOnly: isReadOnly(pod, volume) };
+    let entry = entries.get(volume.name!);
+    if (!entry) {
+      const persistent = await this.#persistentOf(pod, volume);
+      const ready = await this.#callPlugin({ ...request, persistent });
+      const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
+      if (fsGroup !== undefined && ready.takesGroup && !ready.readOnly) {
+        await this.#options.host.setGroup(ready.path, fsGroup, fsGroupChangePolicy);
+      }
+      entries.set(volume.name!, (entry = { ready, persistent, sizeBytes: storageBytes(persistent?.spec?.capacity) }));
+    } else if ((entry.ready.refreshAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.world.clock.now()) {
+      entry.ready = await this.#callPlugin({ ...request, persistent: entry.persistent });
+    }
+    return (await this.#expand(pod, volume, entry)) ?? entry.ready.refreshAtMs;
+  }
+
+  /** Undefined before `setUp` has succeeded. */
+  get(pod: Pod, volume: string): ReadyVolume | undefined {
+    return this.#pods.get(pod.metadata.uid!)?.get(volume)?.ready;
+  }
+
+  async tearDown(podUid: string): Promise<void> {
+    this.#pods.delete(podUid);
+    const results = await Promise.allSettled(this.#options.plugins.map(async (each) => each.tearDown?.(podUid)));
+    const failed = results.find((each) => each.status === "rejected");
+    if (failed) throw failed.reason;
+  }
+
+  /** What the claims of the pod use. Never rejects. */
+  async measure(pod: Pod): Promise<readonly ClaimSample[]> {
+    const { clock } = this.#options.world;
+    const samples = (specOf(pod).volumes ?? []).map(async (volume) => {
+      const entry = this.#pods.get(pod.metadata.uid!)?.get(volume.name!);
+      if (!entry?.persistent) return [];
+      const usage = await within(clock, usageWaitMs, { result: this.#usageOf(entry), late: undefined });
+      return usage ? [{ volume: volume.name!, claim: claimNameOf(pod, volume)!, usage }] : [];
+    });
+    return (await Promise.all(samples)).flat();
+  }
+
+  #usageOf(entry: Entry): Promise<FileSystemUsage | undefined> {
+    const { clock, log } = this.#options.world;
+    if (entry.measured && clock.monotonicMs() < entry.measured.validUntilMs) return entry.measured.usage;
+    const usage = entry.ready
+      .usage()
+      .catch((error: unknown) => void log.debug("volume not measured", { path: entry.ready.path, error }))
+      .finally(() => (measured.validUntilMs = clock.monotonicMs() + usageValidMs));
+    const measured = (entry.measured = { usage, validUntilMs: Number.POSITIVE_INFINITY });
+    return usage;
+  }
+
+  #claimOf(pod: Pod, volume: Volume): PersistentVolumeClaim | undefined {
+    return this.#options.references.claim(pod.metadata.namespace!, claimNameOf(pod, volume) ?? "");
+  }
+
+  async #persistentOf(pod: Pod, volume: Volume): Promise<PersistentVolume | undefined> {
+    if (claimNameOf(pod, volume) === undefined) return undefined;
+    const name = JSON.stringify(claimNameOf(pod, volume));
+    const claim = this.#claimOf(pod, volume);
+    if (!claim) throw new Error(`PersistentVolumeClaim ${name} not found`);
+    if (volume.ephemeral && !claim.metadata.ownerReferences?.some(({ uid }) => uid === pod.metadata.uid)) {
+      throw new Error(`PVC ${name} was not created for the pod`);
+    }
+    if (claim.status?.phase !== "Bound") throw new Error(`PVC ${name} is not bound`);
+    const found = await this.#options.client
+      .get(resourceReferences.persistentVolumes, { name: claim.spec!.volumeName! })
+      .catch((error: unknown) => {
+        // A node may read only volumes that are bound to the claims of its pods.
+        if (!isReason(error, "NotFound", "Forbidden")) throw error;
+      });
+    if (!found || !isBoundTo(found, claim)) throw new Error(`the PersistentVolume of PVC ${name} was not found`);
+    checkMode(pod, volume.name!, found.spec?.volumeMode ?? "Filesystem");
+    return found;
+  }
+
+  #callPlugin(request: VolumeRequest): Promise<ReadyVolume> {
+    for (const plugin of this.#options.plugins) {
+      const ready = plugin.setUp(request);
+      if (ready) return ready;
+    }
+    const fields = Object.entries(request.persistent?.spec ?? {});
+    const [type] = fields.find(([key, value]) => typeof value === "object" && !commonFields.has(key)) ?? [];
+    throw new Error(
+      `persistent volumes of type ${type} are not supported by this node; use the CSI driver of this storage`,
+    );
+  }
+
+  /** A failure stops no pod: the volume works with its old size. Resolves with the time of the next try. */
+  async #expand(pod: Pod, volume: Volume, entry: Entry): Promise<number | undefined> {
+    const { world, client, events } = this.#options;
+    const claim = this.#claimOf(pod, volume);
+    const { expand, readOnly } = entry.ready;
+    if (!claim || !expand || readOnly || !needsExpansion(claim, entry.sizeBytes)) return undefined;
+    const what = `volume ${JSON.stringify(claim.spec!.volumeName)}`;
+    try {
+      const sizeBytes = await expandOnNode({ world, client, claim, expand, knownBytes: entry.sizeBytes });
+      if (sizeBytes === undefined) return undefined;
+      entry.sizeBytes = sizeBytes;
+      delete entry.measured;
+      events.pod(pod, "Normal", "FileSystemResizeSuccessful", `MountVolume.NodeExpandVolume succeeded for ${what}`);
+      return undefined;
+    } catch (error) {
+      const message = `MountVolume.NodeExpandVolume failed for ${what} : ${errorMessage(error)}`;
+      if (!isReason(error, "Conflict")) events.pod(pod, "Warning", "VolumeResizeFailed", message);
+      return world.clock.now() + expansionRetryMs;
+    }
+  }
+}
+
+const commonFields: ReadonlySet<string> = new Set([
+  "capacity",
+  "accessModes",
+  "claimRef",
+  "mountOptions",
+  "nodeAffinity",
+]);
+
+/** A claim that a pod names several times is mounted once, and is writable if one of its volumes is. */
+function isReadOnly(pod: Pod, volume: Volume): boolean {
+  const name = volume.persistentVolumeClaim?.claimName;
+  if (name === undefined) return (volume.csi ?? volume.nfs)?.readOnly === true;
+  const uses = specOf(pod).volumes!.filter((each) => each.persistentVolumeClaim?.claimName === name);
+  return uses.every((each) => each.persistentVolumeClaim!.readOnly);
+}
+
+function checkMode(pod: Pod, volume: string, mode: string): void {
+  const { containers, initContainers = [] } = specOf(pod);
+  const wrong = mode === "Block" ? "volumeMounts" : "volumeDevices";
+  if ([...containers, ...initContainers].some((each) => each[wrong]?.some(({ name }) => name === volume))) {
+    throw new Error(`volume ${volume} has volumeMode ${mode}, but is specified in ${wrong}`);
+  }
+}

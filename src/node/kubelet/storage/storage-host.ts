@@ -1,0 +1,46 @@
+/**
+ * What volumes need of the machine. These calls can hang for as long as a server or disk does, so `edge/storage` makes
+ * them in processes of their own.
+ */
+import type { FileSystemUsage } from "../stats/machine-usage.ts";
+
+export interface StorageHost {
+  /** Creates the directory and its parents. Never touches a file system that is mounted there. */
+  makeMountPoint(path: string): Promise<void>;
+  /**
+   * Detaches what is mounted at `path`, and removes it with those of its parents below `root` that are empty then. Never
+   * deletes files of the mounted file system. Does nothing for a missing path.
+   */
+  removeMountPoint(path: string, root: string): Promise<void>;
+  /** Lets mounts that containers make below `path` reach the machine. */
+  shareMounts(path: string): Promise<void>;
+  /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
+  mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
+  /** Rejects when the file system does not answer in time. */
+  remoteUsage(path: string): Promise<FileSystemUsage>;
+  /** Creates the directory of a local volume if it is missing, and sets its limit. */
+  prepareLocal(path: string, sizeBytes: number): Promise<LocalState>;
+  /** `to` appears when the copy is complete and on disk. `sizeBytes` 0: no limit. Nothing else may write to `to`. */
+  copyLocal(copy: LocalCopyPaths, signal: AbortSignal): Promise<void>;
+  /** Also removes an incomplete copy. Does nothing for a missing path. */
+  removeLocal(path: string): Promise<void>;
+}
+
+export interface NfsShare {
+  readonly server: string;
+  readonly path: string;
+  /** As for `mount -o`. */
+  readonly options: readonly string[];
+}
+
+export interface LocalState {
+  readonly isNew: boolean;
+  /** Why the size is not enforced. Absent if it is. */
+  readonly unlimited?: string;
+}
+
+export interface LocalCopyPaths {
+  readonly from: string;
+  readonly to: string;
+  readonly sizeBytes: number;
+}

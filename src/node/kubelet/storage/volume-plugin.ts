@@ -1,0 +1,44 @@
+/** What the kubelet needs of each type of volume whose data is not its own. The list is in `create-storage.ts`. */
+import type { PersistentVolume, Pod, Volume } from "../../../api/types/core.v1.ts";
+import type { FileSystemUsage } from "../stats/machine-usage.ts";
+
+export interface VolumePlugin {
+  /**
+   * Undefined for a volume of another type. Idempotent: it is repeated after a failure, after a restart of kubelet or
+   * machine, and at `refreshAtMs`.
+   */
+  setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined;
+  /** Undoes all `setUp` for the pod, also those that failed or that an earlier kubelet made. Idempotent. */
+  tearDown?(podUid: string): Promise<void>;
+}
+
+export interface VolumeRequest {
+  readonly pod: Pod;
+  readonly volume: Volume;
+  /** What the claim of the volume is bound to. Undefined for an inline volume. */
+  readonly persistent: PersistentVolume | undefined;
+  /** The pod wants to read only. */
+  readonly readOnly: boolean;
+  /** Aborted when the pod terminates. */
+  readonly signal: AbortSignal;
+}
+
+export interface ReadyVolume {
+  /** A directory; with `volumeMode: Block` a device. */
+  readonly path: string;
+  readonly readOnly: boolean;
+  /** The kubelet gives the files to the pod's `fsGroup`. */
+  readonly takesGroup: boolean;
+  readonly refreshAtMs?: number;
+  /** Rejects unless the volume answers now. For volumes whose server can hang. */
+  check?(): Promise<void>;
+  /** Undefined: the volume does not tell. */
+  usage(): Promise<FileSystemUsage | undefined>;
+  /** The node's part of an expansion to the capacity of `volume`. Idempotent. */
+  expand?(volume: PersistentVolume): Promise<void>;
+}
+
+/** The storage will never do what was asked, so to try again is useless. */
+export class InfeasibleError extends Error {
+  override readonly name = "InfeasibleError";
+}

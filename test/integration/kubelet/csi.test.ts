@@ -1,0 +1,280 @@
+/** Volumes of a CSI driver and of NFS servers, with the kubelet on a simulated machine. The test plays the controllers. */
+import { expect, test } from "bun:test";
+import { attachmentName } from "../../../src/api/index.ts";
+import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { PersistentVolumeSpec, PodSpec } from "../../../src/api/types/core.v1.ts";
+import type { CSIDriverSpec } from "../../../src/api/types/storage.v1.ts";
+import { RpcError } from "../../../src/lib/grpc/index.ts";
+import { nodeCapabilities } from "../../../src/node/kubelet/storage/csi/node-api.ts";
+import { driverName, recordOf, TestCsiDriver } from "../../support/csi-driver.ts";
+import { nodeName, startKubelet } from "./harness.ts";
+
+const { csiDrivers, csiNodes, nodes, persistentVolumeClaims, persistentVolumes, pods, secrets, volumeAttachments } =
+  resourceReferences;
+const socket = `/var/lib/kubelet/plugins_registry/${driverName}-reg.sock`;
+const csi = { driver: driverName, volumeHandle: "disk-1", fsType: "ext4" };
+const claimName = { namespace: "default", name: "data" };
+const status = { type: "merge", subresource: "status" } as const;
+const app = { name: "app", image: "busybox:1.36" };
+const user: Partial<PodSpec> = {
+  volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }],
+  containers: [{ ...app, volumeMounts: [{ name: "v", mountPath: "/data" }] }],
+};
+
+async function start(spec: CSIDriverSpec = { attachRequired: false }) {
+  const driver = new TestCsiDriver();
+  const t = await startKubelet({ callPlugin: driver.call });
+  const { client } = t;
+  await client.create(csiDrivers, { metadata: { name: driverName }, spec });
+  t.host.putSocket(socket, "1");
+  await t.eventually(() => driver.registrations.length > 0);
+  return {
+    ...{ t, driver, client },
+    async bind(volume: PersistentVolumeSpec = { csi }) {
+      const size = { storage: "1Gi" };
+      const shared = { accessModes: ["ReadWriteOnce" as const], volumeMode: volume.volumeMode ?? "Filesystem" };
+      const claim = await client.create(persistentVolumeClaims, {
+        metadata: claimName,
+        spec: { ...shared, volumeName: "pv", resources: { requests: size } },
+      });
+      const claimRef = { ...claimName, uid: claim.metadata.uid! };
+      await client.create(persistentVolumes, {
+        metadata: { name: "pv" },
+        spec: { ...shared, capacity: size, claimRef, ...volume },
+      });
+      await client.patch(persistentVolumeClaims, claimName, { status: { phase: "Bound", capacity: size } }, status);
+    },
+    async remove(name: string) {
+      await client.delete(pods, { namespace: "default", name }, { gracePeriodSeconds: 1 });
+      await t.until(name, (pod) => pod === undefined);
+    },
+    /** Lets the clock run until the condition holds. */
+    async pass(condition: () => boolean | Promise<boolean>) {
+      for (let step = 0; !(await condition()); step++) {
+        if (step > 1000) throw new Error(`not reached: ${condition.toString()}`);
+        await t.world.advance(250);
+        await client.get(nodes, { name: nodeName });
+      }
+    },
+    hasEvent: async (name: string, text: string) => (await t.events(name)).some((each) => each.includes(text)),
+    inUse: async () => (await client.get(nodes, { name: nodeName })).status?.volumesInUse ?? [],
+    [Symbol.asyncDispose]: () => t[Symbol.asyncDispose](),
+  };
+}
+
+test("a driver appears in the CSINode and on the Node while it is registered", async () => {
+  await using s = await start();
+  const { t, client, driver } = s;
+  const listed = async () => (await client.get(csiNodes, { name: nodeName })).spec.drivers ?? [];
+  expect(await listed()).toEqual([
+    { name: driverName, nodeID: "machine-7", topologyKeys: ["example.com/zone"], allocatable: { count: 16 } },
+  ]);
+  expect((await client.get(nodes, { name: nodeName })).metadata).toMatchObject({
+    labels: { "example.com/zone": "north" },
+    annotations: { "csi.volume.kubernetes.io/nodeid": `{"${driverName}":"machine-7"}` },
+  });
+  t.host.putSocket(socket, undefined);
+  await s.pass(async () => (await listed()).length === 0);
+  driver.zone = "south";
+  t.host.putSocket(socket, "2");
+  await t.eventually(() => driver.registrations.length > 1);
+  expect(driver.registrations[1]).toContain("detected topology value collision");
+});
+
+test("a volume is reported, attached, staged once and published for each pod, and all is undone in reverse", async () => {
+  await using s = await start({ podInfoOnMount: true });
+  const { t, client, driver } = s;
+  await client.create(secrets, { metadata: { namespace: "default", name: "key" }, stringData: { password: "sésame" } });
+  await s.bind({
+    csi: { ...csi, nodeStageSecretRef: { namespace: "default", name: "key" } },
+    mountOptions: ["noatime"],
+  });
+  const first = await t.createPod("first", user);
+  await t.createPod("second", user);
+  await s.pass(async () => (await s.inUse()).length > 0);
+  expect([await s.inUse(), driver.order]).toEqual([[`kubernetes.io/csi/${driverName}^disk-1`], []]);
+
+  const name = await attachmentName(csi, nodeName);
+  await client.create(volumeAttachments, {
+    metadata: { name },
+    spec: { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } },
+  });
+  await client.patch(
+    volumeAttachments,
+    { name },
+    { status: { attached: true, attachmentMetadata: { lun: "3" } } },
+    status,
+  );
+  for (const each of ["first", "second"]) await t.untilPhase(each, "Running");
+  const [stage] = driver.requests("stage");
+  expect(stage!.capability).toMatchObject({
+    mount: { fsType: "ext4", mountFlags: ["noatime"] },
+    accessMode: { mode: 1 },
+  });
+  expect([recordOf(stage!.secrets), recordOf(stage!.publishContext)]).toEqual([{ password: "sésame" }, { lun: "3" }]);
+  const target = `/var/lib/kubelet/pods/${first.metadata.uid}/volumes/kubernetes.io~csi/pv/mount`;
+  const publish = driver.requests("publish").find(({ targetPath }) => targetPath === target)!;
+  expect(recordOf(publish.volumeContext)).toMatchObject({ "csi.storage.k8s.io/pod.name": "first" });
+
+  await s.remove("first");
+  expect(await s.inUse()).toHaveLength(1);
+  await s.remove("second");
+  expect(driver.order).toEqual(["stage", "publish", "publish", "unpublish", "unpublish", "unstage"]);
+  await s.pass(async () => (await s.inUse()).length === 0);
+});
+
+test("a pod stays until its driver has unmounted, also over a restart of the kubelet", async () => {
+  await using s = await start();
+  const { t, client, driver } = s;
+  await s.bind();
+  await t.createPod("user", user);
+  await t.untilPhase("user", "Running");
+  t.host.putSocket(socket, undefined);
+  await client.delete(pods, { namespace: "default", name: "user" }, { gracePeriodSeconds: 1 });
+  await s.pass(() => s.hasEvent("user", "not found in the list of registered CSI drivers"));
+  await t.restart();
+  await t.world.advance(10_000);
+  expect(await t.pod("user")).toBeDefined();
+  t.host.putSocket(socket, "2");
+  await t.until("user", (pod) => pod === undefined);
+  expect([driver.published.size, driver.staged.size]).toEqual([0, 0]);
+});
+
+test("the volumes of a pod that was deleted while the kubelet was down are unmounted", async () => {
+  await using s = await start();
+  const { t, client, driver } = s;
+  await s.bind();
+  await t.createPod("user", user);
+  await t.untilPhase("user", "Running");
+  await t.kubelet.stop();
+  await client.delete(pods, { namespace: "default", name: "user" }, { gracePeriodSeconds: 0 });
+  await t.restart();
+  await s.pass(async () => (await t.host.list("/var/lib/kubelet/pods")).length === 0);
+  expect(driver.order).toEqual(["stage", "publish", "unpublish", "unstage"]);
+});
+
+test.each([
+  ["InvalidArgument", []],
+  ["DeadlineExceeded", ["unstage"]],
+] as const)("after a stage that fails with %s, the driver is asked to undo %p", async (code, undone) => {
+  await using s = await start();
+  s.driver.onCall.stage = () => Promise.reject(new RpcError(code, "no luck"));
+  await s.bind();
+  await s.t.createPod("user", user);
+  await s.pass(() => s.hasEvent("user", `rpc error: code = ${code} desc = no luck`));
+  await s.remove("user");
+  expect(s.driver.order.filter((each) => each !== "stage")).toEqual([...undone]);
+});
+
+test("an inline volume gets tokens and its Secret, and is published again and again", async () => {
+  const tokenRequests = [{ audience: "vault" }];
+  await using s = await start({ volumeLifecycleModes: ["Ephemeral"], tokenRequests, requiresRepublish: true });
+  const { t, client, driver } = s;
+  await client.create(secrets, { metadata: { namespace: "default", name: "key" }, stringData: { a: "b" } });
+  const inline = {
+    driver: driverName,
+    readOnly: true,
+    volumeAttributes: { path: "x" },
+    nodePublishSecretRef: { name: "key" },
+  };
+  await t.createPod("user", { ...user, volumes: [{ name: "v", csi: inline }] });
+  await t.untilPhase("user", "Running");
+  await s.pass(() => driver.requests("publish").length === 2);
+  const publish = driver.requests("publish")[1]!;
+  expect(publish).toMatchObject({ readOnly: true, stagingPath: "", secrets: [{ key: "a", value: "b" }] });
+  const tokens = JSON.parse(recordOf(publish.volumeContext)["csi.storage.k8s.io/serviceAccount.tokens"]!);
+  expect(tokens.vault.token).toBeString();
+});
+
+test.each([driverName, "local.kubun.dev"])("a pod cannot name a volume of %s inline", async (driver) => {
+  await using s = await start();
+  await s.t.createPod("thief", {
+    ...user,
+    volumes: [{ name: "v", csi: { driver, volumeAttributes: { volumeHandle: "disk-1" } } }],
+  });
+  await s.pass(() => s.hasEvent("thief", "FailedMount"));
+  expect(s.driver.order).toEqual([]);
+});
+
+test("a claim that only names a volume does not get it", async () => {
+  await using s = await start();
+  await s.bind({ csi, claimRef: { namespace: "other", name: "data", uid: "of-another-tenant" } });
+  await s.t.createPod("thief", user);
+  await s.pass(() => s.hasEvent("thief", "was not found"));
+  expect(s.driver.order).toEqual([]);
+});
+
+test.each([
+  { policy: "ReadWriteOnceWithFSType", fsType: "ext4", isChanged: true },
+  { policy: "ReadWriteOnceWithFSType", fsType: "", isChanged: false },
+  { policy: "File", fsType: "", isChanged: true },
+  { policy: "None", fsType: "ext4", isChanged: false },
+  { policy: "File", fsType: "ext4", isChanged: false, mountGroup: "2000" },
+])("fsGroup with %j", async ({ policy, fsType, isChanged, mountGroup }) => {
+  await using s = await start({ attachRequired: false, fsGroupPolicy: policy });
+  if (mountGroup) s.driver.capabilities = [nodeCapabilities.mountGroup];
+  const groups: number[] = [];
+  s.t.host.setGroup = async (_path, gid) => void groups.push(gid);
+  await s.bind({ csi: { ...csi, fsType } });
+  await s.t.createPod("user", { ...user, securityContext: { fsGroup: 2000 } });
+  await s.t.untilPhase("user", "Running");
+  expect(groups).toEqual(isChanged ? [2000] : []);
+  expect(s.driver.requests("publish")[0]!.capability!.mount!.volumeMountGroup).toBe(mountGroup ?? "");
+});
+
+test("a mounted volume grows when its claim says so, and a refusal is written into the claim", async () => {
+  await using s = await start();
+  const { t, client, driver } = s;
+  await s.bind();
+  await t.createPod("user", user);
+  await t.untilPhase("user", "Running");
+  const claim = async () => (await client.get(persistentVolumeClaims, claimName)).status!;
+  const resize = async (storage: string) => {
+    await client.patch(persistentVolumes, { name: "pv" }, { spec: { capacity: { storage } } }, { type: "merge" });
+    const conditions = [{ type: "FileSystemResizePending", status: "True" }];
+    await client.patch(
+      persistentVolumeClaims,
+      claimName,
+      { status: { conditions, allocatedResourceStatuses: { storage: "NodeResizePending" } } },
+      status,
+    );
+  };
+  await resize("2Gi");
+  await s.pass(async () => (await claim()).capacity!["storage"] === "2Gi");
+  expect(await claim()).toEqual({ phase: "Bound", capacity: { storage: "2Gi" } });
+  expect(driver.requests("expand")).toMatchObject([{ capacityRange: { requiredBytes: 2 * 2 ** 30 } }]);
+
+  driver.onCall.expand = () => Promise.reject(new RpcError("OutOfRange", "too large"));
+  await resize("9Gi");
+  await s.pass(async () => (await claim()).allocatedResourceStatuses?.["storage"] === "NodeResizeInfeasible");
+  await t.world.advance(60_000);
+  expect(driver.requests("expand")).toHaveLength(2);
+  expect((await claim()).conditions!.at(-1)).toMatchObject({
+    type: "NodeResizeError",
+    message: expect.stringContaining("too large"),
+  });
+});
+
+test("a block volume cannot be mounted", async () => {
+  await using s = await start();
+  await s.bind({ csi, volumeMode: "Block" });
+  await s.t.createPod("user", user);
+  await s.pass(() => s.hasEvent("user", "has volumeMode Block, but is specified in volumeMounts"));
+});
+
+test("an NFS volume is mounted with its options, and a server that hangs holds up only its own pods", async () => {
+  await using s = await start();
+  const { t } = s;
+  const { mountNfs } = t.host.storage;
+  t.host.storage.mountNfs = (share, target, signal) =>
+    share.server === "silent"
+      ? new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))))
+      : mountNfs(share, target, signal);
+  await t.createPod("waiting", { ...user, volumes: [{ name: "v", nfs: { server: "silent", path: "/" } }] });
+  await s.bind({ nfs: { server: "files", path: "/export", readOnly: true }, mountOptions: ["hard"] });
+  await t.createPod("user", user);
+  await t.untilPhase("user", "Running");
+  expect([...t.host.mounts.values()]).toEqual([{ server: "files", path: "/export", options: ["hard", "ro"] }]);
+  for (const name of ["waiting", "user"]) await s.remove(name);
+  expect(t.host.mounts.size).toBe(0);
+});
