@@ -10,7 +10,7 @@ import {
   isReason,
   type KubeObject,
 } from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
 import { gatewayController as controllerName, isServedGateway, ownClassName } from "../../../api/routing/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { pairOf } from "../ingress/certificate-secrets.ts";
