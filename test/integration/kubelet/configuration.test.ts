@@ -167,13 +167,13 @@ describe("volumes", () => {
   test("that cannot be set up get an event and are tried again", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { volumes: [{ name: "s", secret: { secretName: "late" } }] });
-    await t.createPod("q", { volumes: [{ name: "n", nfs: { server: "x", path: "/" } }] });
+    await t.createPod("q", { volumes: [{ name: "n", fc: { wwids: ["x"] } }] });
     await t.until("p", (pod) => waitingReason(pod) === "ContainerCreating" && (pod?.status?.podIP ?? "") !== "");
     await t.eventually(async () =>
       (await t.events("p")).includes('FailedMount: MountVolume.SetUp failed for volume "s" : secret "late" not found'),
     );
     expect(await t.events("q")).toContain(
-      'FailedMount: MountVolume.SetUp failed for volume "n" : volume type nfs is not supported by this node',
+      'FailedMount: MountVolume.SetUp failed for volume "n" : volume type fc is not supported by this node',
     );
     await t.client.create(resourceReferences.secrets, {
       metadata: { name: "late", namespace: "default" },
