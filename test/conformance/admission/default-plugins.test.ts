@@ -7,7 +7,7 @@ import upstream from "../../testdata/upstream.json";
 
 /** On by default upstream and not a plugin here, with the reason. */
 const absent: Readonly<Record<string, string>> = {
-  NodeDeclaredFeatureValidator: "the kubelet does not write status.declaredFeatures",
+  NodeDeclaredFeatureValidator: "all kubelets of kubun declare the same features",
   PodGroupProtection: "upstream has PodGroups off by default; here a PodGroup can be deleted while pods belong to it",
   ResourceQuota: "quotas are charged in the transaction that writes the object (apiserver/registry/quota.ts)",
 };

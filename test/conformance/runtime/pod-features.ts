@@ -56,6 +56,11 @@ export function checkPodFeatures(check: Check): void {
     expect((await untilExited(runtime, containerId)).exitCode).toBe(137);
   });
 
+  check("a handler that the runtime lacks is refused", "any", async ({ sandbox }) => {
+    await sandbox({ runtimeHandler: "runc" });
+    expect((await rejection(sandbox({ runtimeHandler: "absent" }))).message).toContain("absent");
+  });
+
   check("the stop signal of the configuration is sent", "real", async ({ runtime, run }) => {
     const command = ["sh", "-c", "trap 'exit 7' USR1; echo ready; while :; do sleep 0.05; done"];
     const { containerId } = await run({ command, stopSignal: "SIGUSR1" });

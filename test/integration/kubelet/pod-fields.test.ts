@@ -90,6 +90,15 @@ describe("the node", () => {
     expect((await t.untilPhase("intolerant", "Failed")).status!.reason).toBe("TaintToleration");
   });
 
+  test("does not run a pod whose RuntimeClass has a handler that the runtime lacks", async () => {
+    await using t = await startKubelet();
+    await t.client.create(resourceReferences.runtimeClasses, { metadata: { name: "gvisor" }, handler: "runsc" });
+    await t.createPod("p", { runtimeClassName: "gvisor" });
+    await t.untilPhase("p", "Pending");
+    await t.eventually(async () => (await t.events("p")).some((each) => each.includes('has no handler "runsc"')));
+    expect(await t.runtime.listSandboxes()).toEqual([]);
+  });
+
   test("warns of fields that have no effect", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { securityContext: { seLinuxOptions: { level: "s0" } } });

@@ -55,6 +55,8 @@ export interface PodWorkerOptions {
   readonly admitToNetwork: AdmitToNetwork;
   readonly names: ClusterNames;
   readonly machineDns: () => DnsConfig;
+  /** Undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
+  readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
   /** See fences.ts. */
   readonly extendFence: (pod: Pod, sandboxId: string) => Promise<void>;
   readonly logRoot: string;
@@ -427,9 +429,10 @@ export class PodWorker {
       events.pod(pod, "Normal", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
     }
     try {
+      const runtimeHandler = await this.#options.runtimeHandlerOf(pod);
       const limits = { pidsLimit: pidsLimit() };
       const config = sandboxConfigOf({ pod, attempt, names, machineDns: machineDns(), logRoot, ...limits });
-      await this.#options.extendFence(pod, await runtime.runSandbox(config));
+      await this.#options.extendFence(pod, await runtime.runSandbox({ ...config, runtimeHandler }));
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();
     } catch (error) {

@@ -17,7 +17,7 @@ import { PodWorker, type PodWorkerOptions } from "./pod-worker.ts";
 import type { StatusWriter } from "./status-writer.ts";
 import { ignoredFields, type Refusal } from "./supported-fields.ts";
 
-export interface PodWorkersOptions extends Omit<PodWorkerOptions, "report" | "onTerminated" | "onRemoved"> {
+export interface PodWorkersOptions extends Omit<PodWorkerOptions, "runtimeHandlerOf" | "report" | "onTerminated" | "onRemoved"> {
   readonly client: Client;
   readonly statuses: StatusWriter;
   readonly references: ReferenceCache;
@@ -135,6 +135,7 @@ export class PodWorkers {
     const worker = new PodWorker(
       {
         ...this.#options,
+        runtimeHandlerOf: (each) => this.#runtimeHandlerOf(each),
         report: (reported, status) => (isStatic ? staticPods.report(reported, status) : statuses.set(reported, status)),
         onTerminated: (terminated) => void (isStatic || this.#deleteObject(terminated)),
         onRemoved: (uid) => this.#forget(uid),
@@ -211,6 +212,11 @@ export class PodWorkers {
       others: this.counted.map((each) => each.pod).filter(counts),
       allocatable: this.#options.facts().allocatable,
     };
+  }
+
+  async #runtimeHandlerOf(pod: Pod): Promise<string | undefined> {
+    const name = specOf(pod).runtimeClassName;
+    return name ? (await this.#options.client.get(resourceReferences.runtimeClasses, { name })).handler : undefined;
   }
 
   /** The pod is down. Its last status is written before the object goes. */

@@ -20,6 +20,7 @@ import {
   type SandboxConfig,
   type SandboxStatus,
 } from "../types.ts";
+import { requireOrdinaryHandler } from "../runtime-handler.ts";
 import type { SandboxUsage } from "../usage/types.ts";
 import { killed, SimulatedContainer } from "./container.ts";
 import { SimulatedImages } from "./images.ts";
@@ -127,6 +128,7 @@ class SimulatedRuntimeDriver implements SimulatedRuntime {
 
   async runSandbox(config: SandboxConfig): Promise<string> {
     this.#count("runSandbox");
+    requireOrdinaryHandler(config, this.name);
     const { podNamespace, podName, podUid, attempt, labels, annotations } = config;
     const existing = [...this.#sandboxes.values()].find(
       ({ status }) => status.podUid === podUid && status.attempt === attempt && status.state === "ready",

@@ -16,6 +16,7 @@ import {
   removeCgroup,
   updatePodCgroup,
 } from "../../embedded/edge/cgroup.ts";
+import { requireOrdinaryHandler } from "../../runtime-handler.ts";
 import { readNodeStats } from "../../edge/node-stats.ts";
 import {
   type ByteStream,
@@ -123,6 +124,7 @@ class DockerRuntime implements Runtime {
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
+    requireOrdinaryHandler(config, this.name);
     if (config.isFenced) throw cannotFence();
     if (!config.hostUsers) {
       throw new RuntimeError("Unsupported", "the docker runtime has no user namespaces for single pods");

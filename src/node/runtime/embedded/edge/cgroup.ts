@@ -5,6 +5,7 @@
  * layout.
  */
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { type CgroupResources, type ContainerResources, RuntimeError } from "../../types.ts";
 import { kill } from "../../../../lib/linux/edge/index.ts";
@@ -72,20 +73,28 @@ export function updateCgroup(layout: CgroupLayout, path: string, resources: Cgro
 }
 
 /**
- * As `updateCgroup`, for the group of a pod. The group of its QoS class gets the weight of all its pods together, so that
- * these compete with Guaranteed pods, which have no such group, by their requests.
+ * As `updateCgroup`, for the group of a pod, and sets the weights of the groups above it as upstream does. `kubepods` has
+ * the weight of all processors. The group of a QoS class has that of its pods together, so that these compete by their
+ * requests with Guaranteed pods, which have no such group.
  */
 export function updatePodCgroup(layout: CgroupLayout, path: string, resources: CgroupResources): void {
   updateCgroup(layout, path, resources);
   const mountPoint = layout.mounts[layout.version === 1 ? "cpu" : "unified"];
-  const qosClass = basename(dirname(path));
-  if (mountPoint === undefined || (qosClass !== "burstable" && qosClass !== "besteffort")) return;
-  const [file, least, most] = layout.version === 1 ? ["cpu.shares", 2, 262_144] : ["cpu.weight", 1, 10_000];
-  const parent = join(mountPoint, dirname(path));
-  const pods = qosClass === "burstable" ? readdirSync(parent).filter((name) => name.startsWith("pod")) : [];
-  const sum = pods.reduce((total, name) => total + Number(readIfExists(join(parent, name, file))), 0);
-  const value = String(Math.min(most, Math.max(least, sum)));
-  writeSettings(layout, dirname(path), [{ controller: "cpu", file, value, optional: true }]);
+  if (mountPoint === undefined) return;
+  const [file, scale] = layout.version === 1 ? ["cpu.shares", (shares: number) => shares] : ["cpu.weight", cpuWeight];
+  const sumOfPods = (group: string) =>
+    readdirSync(join(mountPoint, group))
+      .filter((name) => name.startsWith("pod"))
+      .reduce((total, name) => total + Number(readIfExists(join(mountPoint, group, name, file))), 0);
+  const weights: Readonly<Record<string, (group: string) => number>> = {
+    besteffort: () => 0,
+    burstable: sumOfPods,
+    kubepods: () => scale(1024 * availableParallelism()),
+  };
+  for (let group = dirname(path); Object.hasOwn(weights, basename(group)); group = dirname(group)) {
+    const value = String(Math.min(scale(262_144), Math.max(scale(2), weights[basename(group)]!(group))));
+    writeSettings(layout, group, [{ controller: "cpu", file, value, optional: true }]);
+  }
 }
 
 /** Unlike the settings of a new group, these also lift limits. */

@@ -13,6 +13,7 @@ import { measureDiskUsage } from "../../../../../lib/linux/edge/index.ts";
 import type { PodNetwork } from "../../../../network/index.ts";
 import { readNodeStats } from "../../../edge/node-stats.ts";
 import { logFilesOf, measureLog } from "../../../logs/edge/log-files.ts";
+import { requireOrdinaryHandler } from "../../../runtime-handler.ts";
 import { readCriLog } from "../../../logs/edge/read-cri-log.ts";
 import { type EmbeddedImages, EmbeddedImageService } from "../../../images/edge/service.ts";
 import type { Registries } from "../../../images/registries.ts";
@@ -193,6 +194,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   async runSandbox(config: SandboxConfig): Promise<string> {
+    requireOrdinaryHandler(config, this.name);
     const host = this.#started();
     const key = `${config.podUid}/${config.attempt}`;
     return this.#locks.run(key, async () => {

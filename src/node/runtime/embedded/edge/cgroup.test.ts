@@ -1,0 +1,24 @@
+import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+import { cpuWeight, updatePodCgroup } from "./cgroup.ts";
+
+test("with control groups v2, a pod gets its limits, and the groups above it their weights", () => {
+  const root = mkdtempSync(join(tmpdir(), "kubun-cgroup-"));
+  const read = (path: string) => readFileSync(join(root, "kubepods", path), "utf8");
+  try {
+    for (const group of ["", "burstable", "burstable/pod1", "burstable/pod2"]) {
+      mkdirSync(join(root, "kubepods", group));
+      for (const file of ["cpu.weight", "cpu.max", "memory.oom.group"]) writeFileSync(join(root, "kubepods", group, file), "7");
+    }
+    const resources = { cpuShares: 1024, cpuQuotaUs: 50_000, cpuPeriodUs: 100_000, memoryLimitBytes: 4096 };
+    updatePodCgroup({ version: 2, mounts: { unified: root } }, "kubepods/burstable/pod1", resources);
+    const files = ["cpu.weight", "cpu.max", "memory.max", "memory.oom.group"];
+    expect(files.map((file) => read(`burstable/pod1/${file}`))).toEqual(["39", "50000 100000", "4096", "7"]);
+    expect(read("burstable/cpu.weight")).toBe("46");
+    expect(read("cpu.weight")).toBe(String(cpuWeight(1024 * availableParallelism())));
+  } finally {
+    rmSync(root, { recursive: true });
+  }
+});
