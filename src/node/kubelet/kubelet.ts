@@ -10,6 +10,7 @@ import type { DnsConfig, Runtime } from "../runtime/index.ts";
 import { createContainerStarter } from "./containers/container-start.ts";
 import { createPodLogs } from "./containers/pod-logs.ts";
 import { createImageManager, type SharedImages } from "./containers/images.ts";
+import { PrivateImages } from "./containers/private-images.ts";
 import { Drivers } from "./devices/drivers.ts";
 import { PreparedClaims } from "./devices/prepared-claims.ts";
 import { createKubeletEvents } from "./events.ts";
@@ -293,6 +294,7 @@ function createParts(options: KubeletOptions) {
   });
   const images = createImageManager({
     ...{ world, runtime, events, shared: options.sharedImages },
+    privateImages: new PrivateImages({ host, images: runtime.images, file: `${directory}/private-images.json` }),
     onPulled: () => void nodeAgent.refresh(),
   });
   const probeCounts = new ProbeCounts();

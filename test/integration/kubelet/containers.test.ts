@@ -250,6 +250,36 @@ describe("images", () => {
     await t.until("p", isReady);
     expect(seen).toBe("ann:secret");
   });
+
+  test("that were pulled with a secret are not given to pods without it, also after a restart", async () => {
+    let isPublic = false;
+    let pulls = 0;
+    const registry = (_: string, auth: string | undefined) => (
+      pulls++,
+      auth || isPublic ? {} : { error: "unauthorized" }
+    );
+    await using t = await startKubelet({ simulation: { registry } });
+    await t.client.create(resourceReferences.secrets, {
+      metadata: { name: "pull", namespace: "default" },
+      type: "kubernetes.io/dockerconfigjson",
+      data: { ".dockerconfigjson": btoa(JSON.stringify({ auths: { "registry.example": { auth: btoa("a:b") } } })) },
+    });
+    const containers = [container("app", { image: "registry.example/a/b:1" })];
+    const run = async (name: string, imagePullSecrets: { name: string }[]) => {
+      await t.createPod(name, { containers, imagePullSecrets });
+      return t.until(name, (each) => isReady(each) || waitingReason(each) === "ErrImagePull");
+    };
+    await run("owner", [{ name: "pull" }]);
+    await t.restart();
+    expect(isReady(await run("second", [{ name: "pull" }]))).toBe(true);
+    expect(pulls).toBe(1);
+    expect(isReady(await run("stranger", []))).toBe(false);
+    isPublic = true;
+    await t.until("stranger", isReady);
+    const before = pulls;
+    await run("later", []);
+    expect(pulls).toBe(before);
+  });
 });
 
 describe("hooks", () => {

@@ -8,6 +8,7 @@ import type { References } from "./environment.ts";
 import type { KubeletEvents } from "../events.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
+import type { PrivateImages } from "./private-images.ts";
 import { registryAuthFor } from "./registry-auth.ts";
 
 export interface ImageManager {
@@ -46,9 +47,10 @@ export function createImageManager(options: {
   readonly runtime: Runtime;
   readonly events: KubeletEvents;
   readonly shared: SharedImages | undefined;
+  readonly privateImages: PrivateImages;
   readonly onPulled: () => void;
 }): ImageManager {
-  const { world, runtime, events, shared } = options;
+  const { world, runtime, events, shared, privateImages } = options;
   const backoffs = new Map<
     string,
     { backoff: Backoff; failedAtMs: number; error: string; podUid: string; image: string }
@@ -57,17 +59,19 @@ export function createImageManager(options: {
   const backoffKey = (pod: Pod, image: string) => `${pod.metadata.uid}/${image}`;
 
   /** Containers that need the same image with the same credentials share one pull. */
-  function pull(image: string, { pod, references, signal }: ImageRequest): Promise<string> {
-    const secrets = (specOf(pod).imagePullSecrets ?? []).map(({ name }) => references.secret(name!));
-    const auth = registryAuthFor(image, secrets);
+  function pull(image: string, request: ImageRequest): Promise<void> {
+    const auth = registryAuthFor(image, secretsOf(request));
     const key = JSON.stringify([image, auth]);
-    let running = pulls.get(key);
-    if (!running) {
-      running = (shared ?? runtime.images).pull(image, auth ? { auth } : {}).finally(() => pulls.delete(key));
-      pulls.set(key, running);
-    }
+    const recorded = privateImages.record(image, auth ? secretUidsOf(request) : [], () => {
+      let running = pulls.get(key);
+      if (!running) {
+        running = (shared ?? runtime.images).pull(image, auth ? { auth } : {}).finally(() => pulls.delete(key));
+        pulls.set(key, running);
+      }
+      return running;
+    });
     // A terminating pod waits no longer. The pull goes on for the other containers.
-    return Promise.race([running, rejectedOnAbort(signal)]);
+    return Promise.race([recorded, rejectedOnAbort(request.signal)]);
   }
 
   async function ensure(request: ImageRequest): Promise<ImageStatus | StartFailure> {
@@ -85,7 +89,9 @@ export function createImageManager(options: {
       return failure("InvalidImageName", message, world.clock.now() + recheckMs);
     }
     const state = (await shared?.stateOf(image)) ?? "other";
-    const present = state === "missing" ? undefined : await runtime.images.status(image);
+    const found = state === "missing" ? undefined : await runtime.images.status(image);
+    const isAllowed = found && (state === "present" || (await privateImages.mayUse(found.id, secretUidsOf(request))));
+    const present = isAllowed ? found : undefined;
     const policy = container.imagePullPolicy ?? defaultPolicy(image);
     if (present && (policy !== "Always" || state === "present")) {
       const message = `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`;
@@ -156,6 +162,12 @@ export function createImageManager(options: {
     },
   };
 }
+
+const secretsOf = ({ pod, references }: ImageRequest) =>
+  (specOf(pod).imagePullSecrets ?? []).map(({ name }) => references.secret(name!));
+
+const secretUidsOf = (request: ImageRequest): string[] =>
+  secretsOf(request).flatMap((each) => each?.metadata.uid ?? []);
 
 export function rejectedOnAbort(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => {

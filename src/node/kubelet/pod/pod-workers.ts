@@ -17,7 +17,10 @@ import { PodWorker, type PodWorkerOptions } from "./pod-worker.ts";
 import type { StatusWriter } from "./status-writer.ts";
 import { ignoredFields, type Refusal } from "./supported-fields.ts";
 
-export interface PodWorkersOptions extends Omit<PodWorkerOptions, "runtimeHandlerOf" | "report" | "onTerminated" | "onRemoved"> {
+export interface PodWorkersOptions extends Omit<
+  PodWorkerOptions,
+  "runtimeHandlerOf" | "report" | "onTerminated" | "onRemoved"
+> {
   readonly client: Client;
   readonly statuses: StatusWriter;
   readonly references: ReferenceCache;
