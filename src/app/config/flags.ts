@@ -307,6 +307,7 @@ export const flagGroups = {
   node,
   addresses,
   resources: resourceFlags,
+  pods: podFlags,
   cluster,
   store,
   access: accessFlags,

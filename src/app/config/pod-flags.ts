@@ -9,13 +9,11 @@ export const podFlags = {
   manifestDirectory: {
     flag: "--pod-manifest-path <folder>",
     description: "run the pods in the files of this folder, also without an API server",
-    isRare: true,
     read: (text: string) => resolve(text),
   },
   shutdownPeriodMs: {
     flag: "--shutdown-grace-period <time>",
     description: "how long a shutdown of the machine waits for pods to end (needs systemd-logind)",
-    isRare: true,
     default: "0s",
     read: read.duration(0),
   },

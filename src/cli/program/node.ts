@@ -22,6 +22,7 @@ const flagGroupHeadings: Readonly<Record<FlagGroup, string>> = {
   node: "Node:",
   addresses: "Addresses:",
   resources: "Memory, disks and processes (docs/pressure.md has more flags):",
+  pods: "Static pods and shutdown (docs/pods.md has more flags):",
   cluster: "Cluster:",
   store: "Store (default: embedded):",
   access: "Users and rights (docs/authentication.md has more flags):",
@@ -52,7 +53,7 @@ function defineUp(program: AgentCommand, io: Io): void {
     "Start the first node of a cluster, or restart the one whose data directory this is. Runs in the foreground; " +
       "Ctrl-C or SIGTERM stops it, and its pods keep running.",
   );
-  withNodeFlags(command, ["node", "addresses", "resources", "cluster", "store", "access", "audit"])
+  withNodeFlags(command, ["node", "addresses", "resources", "pods", "cluster", "store", "access", "audit"])
     .examples(
       "sudo agent up",
       "sudo agent up --data-dir /srv/kubun --bind 127.0.0.1",
@@ -68,7 +69,7 @@ function defineJoin(program: AgentCommand, io: Io): void {
     "Start a node that joins a cluster through any of its nodes. The cluster decides whether it becomes a server or a " +
       "worker, unless --role is given. A restart needs neither peer nor token.",
   );
-  withNodeFlags(command, ["joining", "node", "addresses", "resources", "store", "access", "audit"])
+  withNodeFlags(command, ["joining", "node", "addresses", "resources", "pods", "store", "access", "audit"])
     .examples(
       "sudo agent join 10.0.0.5 --token kubun1.…",
       "sudo agent join 10.0.0.5:6443 --token kubun1.… --role worker --label disk=ssd",
