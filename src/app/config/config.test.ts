@@ -82,6 +82,8 @@ describe("settings", () => {
     [{ evictionHard: "disk<5%" }, '--eviction-hard: "disk<5%" has no known signal'],
     [{ evictionSoft: "memory.available<1Gi" }, "--eviction-soft-grace-period: the soft threshold of memory.available"],
     [{ imageGcLowThreshold: "85" }, "--image-gc-low-threshold must be below"],
+    [{ shutdownGracePeriodCriticalPods: "10s" }, "is a part of --shutdown-grace-period"],
+    [{ shutdownGracePeriodByPodPriority: "high=10s" }, "write it like 1000=30s"],
     [{ containerLogMaxSize: "10" }, "at least 4Ki are needed"],
   ];
   for (const [flags, words] of mistakes) {
