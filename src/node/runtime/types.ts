@@ -155,7 +155,7 @@ export interface SandboxConfig {
   readonly podUid: string;
   /** Counts sandboxes of the same pod. */
   readonly attempt: number;
-  /** Handler of the pod's RuntimeClass. Absent: the default. Runtimes reject one that they lack with `Unsupported`. */
+  /** Handler of the pod's RuntimeClass. Absent: the default. Runtimes reject one that they lack. */
   readonly runtimeHandler?: string | undefined;
   readonly hostname: string;
   readonly dns: DnsConfig;

@@ -204,7 +204,7 @@ export const cri = {
   /** A stream. */
   events: runtime("GetContainerEvents", Empty, Empty),
 
-  runSandbox: runtime("RunPodSandbox", message({ config: one(1, PodSandboxConfig) }), Id),
+  runSandbox: runtime("RunPodSandbox", message({ config: one(1, PodSandboxConfig), runtimeHandler: string(2) }), Id),
   stopSandbox: runtime("StopPodSandbox", Id, Empty),
   removeSandbox: runtime("RemovePodSandbox", Id, Empty),
   sandboxStatus: runtime("PodSandboxStatus", ById, message({ info: map(2) })),

@@ -7,7 +7,7 @@ import { kill } from "../../../../lib/linux/edge/index.ts";
 import { parseSignal } from "../../../../lib/linux/index.ts";
 import type { PodNetwork } from "../../../network/index.ts";
 import { readNodeStats } from "../../edge/node-stats.ts";
-import { type CgroupLayout, detectCgroups, updateCgroup } from "../../embedded/edge/cgroup.ts";
+import { type CgroupLayout, detectCgroups, updatePodCgroup } from "../../embedded/edge/cgroup.ts";
 import { readJson, writeJson } from "../../embedded/edge/files.ts";
 import { logFilesOf, measureLog, shiftLogFiles } from "../../logs/edge/log-files.ts";
 import { readCriLog } from "../../logs/edge/read-cri-log.ts";
@@ -196,7 +196,7 @@ class CriRuntime implements Runtime {
       try {
         mkdirSync(config.logDirectory, { recursive: true });
         if (this.#podCgroups) createPodCgroup(this.#podCgroups, config);
-        const request = { config: sandboxRequest(config, this.#context) };
+        const request = { config: sandboxRequest(config, this.#context), runtimeHandler: config.runtimeHandler ?? "" };
         return (await this.#changing(this.#connection.call(cri.runSandbox, request))).id;
       } catch (error) {
         if (creating.id !== undefined) await this.#disconnect(creating.id);
@@ -255,7 +255,7 @@ class CriRuntime implements Runtime {
 
   async updateSandboxResources(id: string, resources: CgroupResources): Promise<void> {
     const { config } = this.#state.sandbox(id);
-    if (this.#podCgroups) updateCgroup(this.#podCgroups, config.cgroupParent, resources);
+    if (this.#podCgroups) updatePodCgroup(this.#podCgroups, config.cgroupParent, resources);
   }
 
   fenceClockMs(): number {

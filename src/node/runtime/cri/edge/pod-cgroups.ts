@@ -1,12 +1,12 @@
 /** The control groups of pods. CRI leaves them to the kubelet. Edge file. */
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type CgroupLayout, createCgroup, removeCgroup, updateCgroup } from "../../embedded/edge/cgroup.ts";
+import { type CgroupLayout, createCgroup, removeCgroup, updatePodCgroup } from "../../embedded/edge/cgroup.ts";
 import type { SandboxConfig } from "../../types.ts";
 
 export function createPodCgroup(layout: CgroupLayout, { cgroupParent, pidsLimit, resources }: SandboxConfig): void {
   createCgroup(layout, cgroupParent, { pidsLimit });
-  if (resources) updateCgroup(layout, cgroupParent, resources);
+  if (resources) updatePodCgroup(layout, cgroupParent, resources);
 }
 
 /** With version 1, runc has made the group in every hierarchy, also in those that kubun does not use. */
