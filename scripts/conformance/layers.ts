@@ -51,7 +51,11 @@ const layers = {
         "http { access_log /dev/stdout; server { listen 80; root /usr/share/nginx/html; } }\n",
     );
   },
-  kitten: (root) => fs.cpSync(imageFile("kitten/html"), root.path, { recursive: true }),
+  kitten(root) {
+    fs.cpSync(imageFile("kitten/html"), root.path, { recursive: true });
+    // The specs of image volumes read this file from the mounted image, and look for the name of upstream's base image.
+    root.write("etc/os-release", 'PRETTY_NAME="Debian, in place of Alpine Linux"\n');
+  },
   nautilus: (root) => fs.cpSync(imageFile("nautilus/html"), root.path, { recursive: true }),
   nonewprivs: (root) => root.addProgram("nnp", "usr/local/bin/nnp", 0o6755),
   pause: (root) => root.addProgram("pause", "pause"),
