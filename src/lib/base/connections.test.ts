@@ -50,3 +50,11 @@ test("too many authenticated connections: the address with the most loses its ne
   add("d1", "d2");
   expect(closed).toEqual(["a3", "a2", "d1"]);
 });
+
+test("an IPv6 client gains nothing by giving each connection another address", () => {
+  const { closed, connections } = limited(40);
+  for (const name of ["a1", "a2"]) connections.add("::ffff:192.0.2.1", name);
+  connections.add("::ffff:192.0.2.2", "b1");
+  for (const number of [1, 2, 3, 4]) connections.add(`2001:db8::${number}`, `c${number}`);
+  expect(closed).toEqual(["c1", "c2"]);
+});

@@ -3,6 +3,7 @@
  * with valid credentials has come over it. When there are too many new ones, the oldest is closed, and when there are
  * too many others, the newest: they may have watches. Both times it is one of the address that has the most.
  */
+import { largestClient, networkOfClient } from "./largest-client.ts";
 import type { Cancel, Clock } from "./world.ts";
 
 export interface ConnectionsOptions<T> {
@@ -74,28 +75,27 @@ export class Connections<T> {
 
 /** Connections by address, the oldest first. */
 class Group<T> {
-  readonly #byAddress = new Map<string, Set<T>>();
+  readonly #byAddress = new Map<string, { readonly network: string; readonly connections: Set<T> }>();
   size = 0;
 
   add(address: string, connection: T): void {
     const own = this.#byAddress.get(address);
-    if (own === undefined) this.#byAddress.set(address, new Set([connection]));
-    else own.add(connection);
+    if (own === undefined)
+      this.#byAddress.set(address, { network: networkOfClient(address), connections: new Set([connection]) });
+    else own.connections.add(connection);
     this.size++;
   }
 
   delete(address: string, connection: T): boolean {
     const own = this.#byAddress.get(address);
-    if (own?.delete(connection) !== true) return false;
-    if (own.size === 0) this.#byAddress.delete(address);
+    if (own?.connections.delete(connection) !== true) return false;
+    if (own.connections.size === 0) this.#byAddress.delete(address);
     this.size--;
     return true;
   }
 
   /** Those of the address that has the most. */
   ofLargest(): readonly T[] {
-    let largest: ReadonlySet<T> = new Set();
-    for (const each of this.#byAddress.values()) if (each.size > largest.size) largest = each;
-    return [...largest];
+    return [...largestClient(this.#byAddress, ({ connections }) => connections.size).connections];
   }
 }

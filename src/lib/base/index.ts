@@ -10,6 +10,7 @@ export { errorMessage } from "./error-message.ts";
 export * from "./ip.ts";
 export { cloneJson, equalJson, getKey, isJsonObject, jsonLength, type JsonObject, setKey } from "./json.ts";
 export type { KeepRunning, Running } from "./keep-running.ts";
+export { largestClient, networkOfClient } from "./largest-client.ts";
 export { KeyedLock } from "./keyed-lock.ts";
 export { LruMap } from "./lru-map.ts";
 export { Memo } from "./memo.ts";

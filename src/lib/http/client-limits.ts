@@ -2,6 +2,7 @@
  * What all clients of a process may hold together: connections, and bytes that they have not read. When there is too much of
  * either, the address that holds the most loses connections, so that one client cannot keep others out. Pure.
  */
+import { largestClient, networkOfClient } from "../base/index.ts";
 
 export interface LimitedConnection {
   /** Of the client. */
@@ -16,6 +17,7 @@ export interface ClientLimitsOptions {
 }
 
 interface Holder {
+  readonly network: string;
   /** With their unsent bytes, the oldest first. */
   readonly connections: Map<LimitedConnection, number>;
   unsentBytes: number;
@@ -43,11 +45,15 @@ export class ClientLimits {
   }
 
   add(connection: LimitedConnection): void {
-    const holder = this.#holders.get(connection.address) ?? { connections: new Map(), unsentBytes: 0 };
+    const holder = this.#holders.get(connection.address) ?? {
+      network: networkOfClient(connection.address),
+      connections: new Map(),
+      unsentBytes: 0,
+    };
     this.#holders.set(connection.address, holder);
     holder.connections.set(connection, 0);
     if (++this.#connections <= this.#connectionsMax) return;
-    const { connections } = this.#largest((each) => each.connections.size);
+    const { connections } = largestClient(this.#holders, (each) => each.connections.size);
     const count = Math.min(this.#connectionsMax * freedShare, connections.size / 2);
     for (const each of [...connections.keys()].slice(0, Math.ceil(count))) this.#terminate(each);
   }
@@ -70,15 +76,11 @@ export class ClientLimits {
     holder.unsentBytes += bytes - before;
     this.#unsentBytes += bytes - before;
     if (bytes <= before || this.#unsentBytes <= this.#unsentBytesMax) return;
-    const { connections } = this.#largest((each) => each.unsentBytes);
+    const { connections } = largestClient(this.#holders, (each) => each.unsentBytes);
     for (const [each, unsent] of [...connections].sort((a, b) => b[1] - a[1])) {
       if (unsent === 0 || this.#unsentBytes <= this.#unsentBytesMax * (1 - freedShare)) return;
       this.#terminate(each);
     }
-  }
-
-  #largest(sizeOf: (holder: Holder) => number): Holder {
-    return this.#holders.values().reduce((largest, each) => (sizeOf(each) > sizeOf(largest) ? each : largest));
   }
 
   #terminate(connection: LimitedConnection): void {
