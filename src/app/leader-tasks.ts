@@ -11,7 +11,7 @@ import {
   startControllers,
 } from "../control/controllers/index.ts";
 import { startScheduler } from "../control/scheduler/index.ts";
-import { cidrsOf, followClockSteps } from "../lib/base/index.ts";
+import { cidrsOf, followClockSteps, joinHostPort } from "../lib/base/index.ts";
 import { fingerprintOf, signCertificateRequest } from "../lib/pki/index.ts";
 import { LeaderTaskRunner, MembershipReconciler, NodeProber, type NodeRecord } from "../store/cluster/index.ts";
 import type { LeaderKey } from "../store/mvcc/index.ts";
@@ -194,7 +194,7 @@ function runScheduler({ world, config, apiServer, leaderKey }: LeaderContext): S
 
 function runNodeAutoscaler({ world, config, paths, addresses, apiServer, leaderKey }: LeaderContext): Stop {
   const client = localClient(apiServer, { user: component("system:node-autoscaler"), part: "agent", leaderKey });
-  const server = `${addresses.advertise}:${config.apiPort}`;
+  const server = joinHostPort(addresses.advertise, config.apiPort);
   const provider = createProviders({ folder: paths.providers, server, agentCommand: agentCommand() });
   const autoscaler = new NodeAutoscaler({ world, client, provider, profiles: config.scheduler?.profiles });
   return () => autoscaler.stop();

@@ -39,6 +39,15 @@ export function canonicalIp(text: string): string | undefined {
   return value === undefined ? undefined : formatIp({ family: "IPv6", value });
 }
 
+/** Those of `texts` that are addresses of this family, in their canonical form. */
+export const canonicalIpsOf = (texts: readonly string[], family: IpFamily): string[] =>
+  texts.flatMap((text) => (familyOf(text) === family ? (canonicalIp(text) ?? []) : []));
+
+export const loopbackNetworks: Readonly<Record<IpFamily, Cidr>> = {
+  IPv4: { family: "IPv4", value: 127n << 24n, prefixLength: 8 },
+  IPv6: { family: "IPv6", value: 1n, prefixLength: 128 },
+};
+
 export const isLoopbackIp = (text: string): boolean => text.startsWith("127.") || text === "::1";
 
 /** A socket for both families reports the IPv4 client 192.0.2.1 as `::ffff:192.0.2.1`. */

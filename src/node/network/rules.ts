@@ -4,12 +4,12 @@ import {
   canonicalIp,
   type Cidr,
   cidrHas,
-  cidrOf,
   concatBytes,
   familyOf,
   ipBytes,
   ipFamilies,
   type IpFamily,
+  loopbackNetworks,
 } from "../../lib/base/index.ts";
 import { nft, NftBatch, type Element, type Expression } from "../../lib/netlink/index.ts";
 import type { Reservation } from "./edge/pool.ts";
@@ -36,7 +36,6 @@ export interface Reserved {
 }
 
 const sets = { hostPorts: "host-ports", hairpin: "hairpin" } as const;
-const loopback = { IPv4: cidrOf("127.0.0.0/8"), IPv6: cidrOf("::1/128") } as const;
 const protocols = { TCP: 6, UDP: 17 } as const;
 
 /** A new table. */
@@ -56,7 +55,8 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
     nft.nameMatches(8, devicePrefix, { exact: false }),
   ];
   // IPv4: route_localnet would let a pod reach this machine's loopback. IPv6 has no such setting, and no rp_filter either.
-  const isForbidden = family === "IPv4" ? nft.inNetwork("destination", "==", loopback.IPv4) : nft.hasForeignSource(8);
+  const isForbidden =
+    family === "IPv4" ? nft.inNetwork("destination", "==", loopbackNetworks.IPv4) : nft.hasForeignSource(8);
   batch.addRule(table, "guard", [...isPodDevice("iifname"), ...isForbidden, nft.verdict({ type: "drop" })]);
   for (const chain of ["prerouting", "output"]) {
     for (const rule of hostPortRules(rules)) batch.addRule(table, chain, rule);
@@ -69,7 +69,7 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
     nft.loadAddress(family, "destination", 8 + nft.addressRegisters(family)),
     nft.lookup({ set: sets.hairpin, key: 8 }),
   );
-  masquerade(...isPodDevice("oifname"), ...nft.inNetwork("source", "==", loopback[family]));
+  masquerade(...isPodDevice("oifname"), ...nft.inNetwork("source", "==", loopbackNetworks[family]));
   masquerade(...nft.inNetwork("source", "==", podCidr), ...nft.inNetwork("destination", "!=", clusterCidr));
   for (const reservation of reservations) addHostPorts(batch, rules, reservation);
   return batch;
@@ -79,7 +79,7 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
 function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonly Expression[][] {
   const excluded = (reserved?.serviceCidrs ?? []).filter((range) => range.family === family);
   // The kernel sends no packet from ::1 to another device, so a connection would hang instead of being refused.
-  if (family === "IPv6") excluded.push(loopback.IPv6);
+  if (family === "IPv6") excluded.push(loopbackNetworks.IPv6);
   // The author of a pod chooses `hostIP`, which must not take the traffic of others.
   const toNode = [
     ...nft.isLocalAddress("destination", "==", 8),

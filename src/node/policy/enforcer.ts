@@ -3,9 +3,17 @@ import { keyOf } from "../../api/index.ts";
 import type { Node, Pod } from "../../api/types/core.v1.ts";
 import { type Client, createInformer, type Informer, resourceReferences } from "../../api/client/index.ts";
 import type { NetworkPolicy } from "../../api/types/networking.v1.ts";
-import { addressAt, ApplyLoop, equalJson, networkOf, parseCidr, type World } from "../../lib/base/index.ts";
+import {
+  addressAt,
+  ApplyLoop,
+  canonicalIpsOf,
+  equalJson,
+  networkOf,
+  parseCidr,
+  type World,
+} from "../../lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
-import { ofFamily, podFactsOf, slimPod } from "./pod-facts.ts";
+import { podFactsOf, slimPod } from "./pod-facts.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
 export interface EnforcerOptions {
@@ -75,7 +83,7 @@ export class Enforcer {
       nodes.subscribe((change) => {
         if (change.type === "updated" && equalJson(change.old.spec?.podCIDRs, change.object.spec?.podCIDRs)) return;
         const addresses = [...nodes.list()].flatMap(addressesOf);
-        for (const planner of planners) planner.setNodes(new Set(ofFamily(addresses, planner.family)));
+        for (const planner of planners) planner.setNodes(new Set(canonicalIpsOf(addresses, planner.family)));
         changed();
       }),
       () => pods.stop(),
@@ -90,7 +98,7 @@ export class Enforcer {
   hasPod(pod: Pod, addresses: readonly string[]): boolean {
     return this.#planners.every((planner) => {
       const known = planner.pod(pod.metadata.namespace ?? "", keyOf(pod))?.addresses ?? [];
-      return ofFamily(addresses, planner.family).every((address) => known.includes(address));
+      return canonicalIpsOf(addresses, planner.family).every((address) => known.includes(address));
     });
   }
 

@@ -13,9 +13,9 @@ import type {
   NetworkPolicyPort,
   PolicyType,
 } from "../../api/types/networking.v1.ts";
-import { cidrContains, type IpFamily, parseCidr, parseIp } from "../../lib/base/index.ts";
+import { canonicalIpsOf, cidrContains, type IpFamily, parseCidr, parseIp } from "../../lib/base/index.ts";
 import { type Direction, directions } from "./allowances.ts";
-import { ofFamily, podFactsOf } from "./pod-facts.ts";
+import { podFactsOf } from "./pod-facts.ts";
 import {
   type Member,
   type NamedSet,
@@ -290,7 +290,7 @@ function perform(each: Step, { family, cluster, planner }: Subject): void {
       return planner.setNamespace(each.name, each.labels);
     case "nodes":
       cluster.nodes = new Set(each.addresses);
-      return planner.setNodes(new Set(ofFamily(each.addresses, family)));
+      return planner.setNodes(new Set(canonicalIpsOf(each.addresses, family)));
     case "policy": {
       const { namespace = "", name = "" } = each.policy.metadata;
       if (each.isGone) cluster.policies.delete(`${namespace}/${name}`);

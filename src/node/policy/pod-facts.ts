@@ -1,7 +1,7 @@
 /** What policies need to know of a pod. Pure. */
 import { type Labels, keyOf } from "../../api/index.ts";
 import type { Container, Pod } from "../../api/types/core.v1.ts";
-import { canonicalIp, familyOf, type IpFamily } from "../../lib/base/index.ts";
+import { canonicalIpsOf, type IpFamily } from "../../lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
 
 export interface PodFacts {
@@ -27,7 +27,7 @@ export function podFactsOf(pod: Pod, { nodeName, family }: { nodeName: string; f
     namespace: metadata.namespace ?? "",
     labels: metadata.labels,
     addresses: hasAddress
-      ? ofFamily(
+      ? canonicalIpsOf(
           (status?.podIPs ?? []).map(({ ip }) => ip),
           family,
         )
@@ -36,10 +36,6 @@ export function podFactsOf(pod: Pod, { nodeName, family }: { nodeName: string; f
     isLocal: spec?.nodeName === nodeName,
   };
 }
-
-/** In their canonical form. */
-export const ofFamily = (addresses: readonly string[], family: IpFamily): readonly string[] =>
-  addresses.flatMap((address) => (familyOf(address) === family ? (canonicalIp(address) ?? []) : []));
 
 const namedPortsOf = ({ ports = [] }: Container): PodFacts["ports"] =>
   ports.flatMap(({ name, protocol, containerPort }) =>

@@ -10,7 +10,7 @@
  *   policy Local:   the same among the endpoints on this node; none there means drop, so that a load balancer or client
  *                   tries another node; none anywhere means reject, so that it fails at once
  */
-import { anyAddress, canonicalIp, familyOf, type IpFamily, parseCidr } from "../../lib/base/index.ts";
+import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "../../lib/base/index.ts";
 import { familiesOf } from "../../api/index.ts";
 import type { Endpoint, EndpointHints, EndpointSlice } from "../../api/types/discovery.v1.ts";
 import type { LoadBalancerIngress, Service, ServicePort } from "../../api/types/core.v1.ts";
@@ -186,9 +186,7 @@ function clusterIpsOf(service: Service): string[] {
 
 /** In their canonical form, so that no other spelling passes for another address. The rules of node ports have `anyAddress`. */
 const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
-  addresses
-    .flatMap((text) => canonicalIp(text) ?? [])
-    .filter((address) => familyOf(address) === family && address !== anyAddress[family]);
+  canonicalIpsOf(addresses, family).filter((address) => address !== anyAddress[family]);
 
 /** The nodes serve Ingresses on these ports, and leave them to a Service that asks for them. */
 const ingressPorts: ReadonlySet<number> = new Set([80, 443]);

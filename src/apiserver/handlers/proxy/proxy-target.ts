@@ -72,5 +72,7 @@ export function checkReachable(address: string): void {
   }
 }
 
-/** `::/96` has the loopback address, and IPv4 addresses in an old form. */
-const unreachable = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/96", "fe80::/10"].map(cidrOf);
+/** `::/96` has the loopback address, and IPv4 addresses in an old form. The last one is EC2's metadata service. */
+const unreachable = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/96", "fe80::/10", "fd00:ec2::254/128"].map(
+  cidrOf,
+);

@@ -37,6 +37,8 @@ const newNetwork = (podCidr: string, folder: string): NodePodNetwork =>
 
 async function pod(sandboxId: string, portMappings: AttachRequest["portMappings"] = [], of = network) {
   const namespace = cleanUp.use(new TestNamespace());
+  // As Docker leaves it.
+  namespace.run(() => writeSysctl("net/ipv6/conf/all/disable_ipv6", "1"));
   const { ips } = await of.attach({ sandboxId, netnsPath: namespace.path, portMappings });
   return { namespace, v4: ips[0]!, v6: ips[1]! };
 }
@@ -79,6 +81,7 @@ describe.skipIf(!isRoot || !kernelHas("IPv6"))("pod network with two IP families
     expect([a.v4, a.v6, b.v6]).toEqual(["10.42.0.2", "fd00:42::2", "fd00:42::3"]);
     expect(reach(a.namespace, b.v4, b.namespace)).toBe(a.v4);
     expect(reach(a.namespace, b.v6, b.namespace)).toBe(a.v6);
+    expect(reach(a.namespace, "::1", a.namespace)).toBe("::1");
     expect(reach(node, a.v6, a.namespace)).toBe(gateway);
     expect(reach(a.namespace, uplink.machineAddress, outside)).toBe(uplink.nodeAddress);
     const again = newNetwork(podCidrs[0], directory);

@@ -38,6 +38,7 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
     const { device: name, mtu } = wiring;
     host.addVeth({ name, mac: mac.host, mtu, peer: { name: podDevice, mac: mac.pod, netnsFd } });
     try {
+      if (hasIpv6(wiring)) inNetworkNamespace(netnsFd, enableIpv6);
       wireInside(pod, wiring, mac.host);
       wireOutside(host, wiring, mac.pod);
       awaitRunning(pod);
@@ -49,6 +50,13 @@ export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): v
   } finally {
     closeSync(netnsFd);
   }
+}
+
+const hasIpv6 = ({ addresses }: Wiring): boolean => addresses.some(({ address }) => familyOf(address) === "IPv6");
+
+/** Docker switches IPv6 off in a namespace to which it has given no IPv6 address. */
+function enableIpv6(): void {
+  for (const device of ["lo", podDevice]) writeSysctl(`net/ipv6/conf/${device}/disable_ipv6`, "0");
 }
 
 function wireInside(pod: RouteSocket, wiring: Wiring, gatewayMac: Uint8Array): void {
@@ -75,11 +83,10 @@ function wireOutside(host: RouteSocket, wiring: Wiring, podMac: Uint8Array): voi
   // Host ports on 127.0.0.1 reach the pod; the guard rule keeps the pod from reaching 127.0.0.1.
   writeSysctl(`net/ipv4/conf/${device}/route_localnet`, "1");
   if (kernelHas("IPv6")) {
-    const hasIpv6 = wiring.addresses.some(({ address }) => familyOf(address) === "IPv6");
     // The node would follow router advertisements of the pod, and send it all IPv6 traffic.
     writeSysctl(`net/ipv6/conf/${device}/accept_ra`, "0");
-    writeSysctl(`net/ipv6/conf/${device}/disable_ipv6`, hasIpv6 ? "0" : "1");
-    if (hasIpv6) host.disableIpv6Autoconfiguration(interfaceIndex);
+    writeSysctl(`net/ipv6/conf/${device}/disable_ipv6`, hasIpv6(wiring) ? "0" : "1");
+    if (hasIpv6(wiring)) host.disableIpv6Autoconfiguration(interfaceIndex);
   }
   host.setUp(interfaceIndex);
   for (const { address, gateway } of wiring.addresses) {

@@ -24,6 +24,7 @@ import {
   formatCidr,
   ipBytes,
   type IpFamily,
+  loopbackNetworks,
 } from "../../../lib/base/index.ts";
 import { nft, NftBatch, type Element, type Expression } from "../../../lib/netlink/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend, type Protocol, type Target } from "../plan.ts";
@@ -71,7 +72,6 @@ const internalOffset = 1 << 20;
 /** Clients with session affinity that one node remembers. Further clients get a random endpoint each time. */
 const affineClientsMax = 1 << 18;
 const protocolNumbers: Readonly<Record<Protocol, number>> = { TCP: 6, UDP: 17, SCTP: 132 };
-const loopback = { IPv4: cidrOf("127.0.0.0/8"), IPv6: cidrOf("::1/128") } as const;
 const rejectChain = "reject";
 const sourcesChain = "check-source";
 const priorities = { guard: -300, refuse: -110, destinationNat: -105, stray: 0, sourceNat: 99 } as const;
@@ -254,7 +254,7 @@ function addLoopbackGuard(batch: NftBatch, { table }: Layout): void {
   batch.addRule(table, "guard", [
     nft.loadMeta("iif", 8),
     nft.compare(8, "!=", nft.hostU32(1)),
-    ...nft.inNetwork("destination", "==", loopback.IPv4),
+    ...nft.inNetwork("destination", "==", loopbackNetworks.IPv4),
     nft.verdict({ type: "drop" }),
   ]);
 }
@@ -330,7 +330,11 @@ function addPostrouting(batch: NftBatch, layout: Layout): void {
     nft.masquerade(),
   ]);
   // An endpoint on another machine cannot answer to 127.0.0.1.
-  batch.addRule(table, chain, [...marked, ...nft.inNetwork("source", "==", loopback[family]), nft.masquerade()]);
+  batch.addRule(table, chain, [
+    ...marked,
+    ...nft.inNetwork("source", "==", loopbackNetworks[family]),
+    nft.masquerade(),
+  ]);
   // The answer to an outside client must pass this node when the endpoint is on another one. Pods of this node see the
   // client's own address.
   batch.addRule(table, chain, [
@@ -359,7 +363,7 @@ function addLookups(
     ...when,
     ...nft.isLocalAddress("destination", "==", 8),
     // The kernel sends no packet from ::1 to another device, so a connection would hang instead of being refused.
-    ...(family === "IPv6" ? nft.inNetwork("destination", "!=", loopback.IPv6) : []),
+    ...(family === "IPv6" ? nft.inNetwork("destination", "!=", loopbackNetworks.IPv6) : []),
     ...loadServiceKey(family, { nodePort: true }),
     lookup,
   ]);

@@ -4,6 +4,7 @@
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { familyOf, hostCidr } from "../../../../lib/base/index.ts";
 import type { CniDirectories } from "../daemon.ts";
 import type { AddRequest } from "./cni-plugin.ts";
 
@@ -29,9 +30,10 @@ export function serveCni({ directories, agentCommand, socketPath, add }: CniOpti
     development: false,
     async fetch(message) {
       const request = (await message.json()) as AddRequest;
-      const ips = (await add(request)).map((ip) =>
-        ip.includes(":") ? { version: "6", address: `${ip}/128` } : { version: "4", address: `${ip}/32` },
-      );
+      const ips = (await add(request)).map((ip) => ({
+        version: familyOf(ip) === "IPv6" ? "6" : "4",
+        address: hostCidr(ip),
+      }));
       const interfaces = [{ name: "eth0", sandbox: request.netnsPath }];
       return Response.json({ cniVersion, interfaces, ips: ips.map((ip) => ({ ...ip, interface: 0 })) });
     },
