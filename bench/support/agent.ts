@@ -29,11 +29,12 @@ export function pssKilobytes(pid: number): number {
 
 /** User and system time of the agent and the processes of its parts so far. Clock ticks are 100 a second on Linux. */
 export function cpuSeconds(pid: number): number {
-  const ticks = processesOf(pid).map((each) => {
-    const fields = readFileSync(`/proc/${each}/stat`, "utf8").split(") ")[1]!.split(" ");
-    return Number(fields[11]) + Number(fields[12]);
-  });
-  return sum(ticks) / 100;
+  return sum(processesOf(pid).map(processorTicks)) / 100;
+}
+
+export function processorTicks(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
+  return Number(fields[11]) + Number(fields[12]);
 }
 
 export function processesOf(pid: number): readonly number[] {

@@ -14,7 +14,7 @@ export const suiteCache = resolve(import.meta.dir, "..", "..", ".cache", "tools"
 export const upstreamSource = join(suiteCache, "source");
 
 /** The arguments of `go` that build each program. */
-const programs = {
+const suitePrograms = {
   "e2e.test": ["test", "-c", "-vet=off", "k8s.io/kubernetes/test/e2e"],
   ginkgo: ["build", "github.com/onsi/ginkgo/v2/ginkgo"],
   kubectl: ["build", "k8s.io/kubernetes/cmd/kubectl"],
@@ -24,7 +24,24 @@ const programs = {
   pause: ["build", join(import.meta.dir, "pause.go")],
 } as const;
 
-export type Program = keyof typeof programs;
+/** A whole cluster of upstream, for `bench/upstream.ts`. */
+export const clusterPrograms = [
+  "kubeadm",
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kube-scheduler",
+  "kubelet",
+  "kube-proxy",
+  "etcd",
+] as const;
+
+export type Program = keyof typeof suitePrograms | (typeof clusterPrograms)[number];
+
+const recipes: Readonly<Partial<Record<Program, readonly [string, ...string[]]>>> = {
+  ...suitePrograms,
+  // Debian's etcd is too old for the flags that kubeadm writes.
+  etcd: ["build", "go.etcd.io/etcd/server/v3"],
+};
 
 const goEnvironment = {
   CGO_ENABLED: "0",
@@ -35,15 +52,17 @@ const goEnvironment = {
 /** Where the program is after `ensurePrograms`. */
 export const programPath = (program: Program): string => join(suiteCache, "bin", program);
 
-/** Builds the programs that are not in the cache. Rejects with the output of `go`. */
-export async function ensurePrograms(): Promise<void> {
-  const missing = (Object.keys(programs) as Program[]).filter((program) => !existsSync(programPath(program)));
+/** Builds the programs that are not in the cache, by default those of the suite. Rejects with the output of `go`. */
+export async function ensurePrograms(
+  wanted: readonly Program[] = Object.keys(suitePrograms) as Program[],
+): Promise<void> {
+  const missing = wanted.filter((program) => !existsSync(programPath(program)));
   if (missing.length === 0) return;
   const go = await findGo();
   const module = await ensureModule(go);
   for (const program of missing) {
     console.log(`building ${program} ${suiteVersion}`);
-    const [verb, ...words] = programs[program];
+    const [verb, ...words] = recipes[program] ?? ["build", `k8s.io/kubernetes/cmd/${program}`];
     const unfinished = `${programPath(program)}.part`;
     await mustRun([go, verb, "-o", unfinished, `-ldflags=${linkerFlags()}`, ...words], {
       cwd: module,

@@ -3,7 +3,7 @@ import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cachedTool } from "../../scripts/tools.ts";
-import { agentPath, type Cluster, run } from "./harness.ts";
+import { agentPath, type Cluster, run } from "../support/cluster.ts";
 
 export const busyboxImage = "kubun.local/busybox:1";
 export const selfImage = "kubun.local/agent:latest";

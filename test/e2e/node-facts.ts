@@ -8,7 +8,7 @@ import { connect } from "node:tls";
 import { parseYamlDocuments } from "../../src/api/index.ts";
 import { RouteSocket } from "../../src/lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { type Cluster } from "./harness.ts";
+import type { Cluster } from "../support/cluster.ts";
 
 // Responses have any type.
 // eslint-disable-next-line @typescript-eslint/no-explicit-any

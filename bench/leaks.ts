@@ -1,0 +1,139 @@
+/**
+ * Sends pods of many kinds through one node, and kills the node's processes at the steps of their lives. Then counts
+ * what is left of the pods, and fails unless that is nothing.
+ *
+ *   bun bench/leaks.ts [--pods 1000] [--kill-every 20] [-o json]        needs root; `--kill-every 0` kills nothing
+ */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { ensureTool } from "../scripts/tools.ts";
+import { kill } from "../src/lib/linux/edge/index.ts";
+import { signals } from "../src/lib/linux/index.ts";
+import { busyboxImage, importBusybox } from "../test/e2e/images.ts";
+import * as node from "../test/e2e/node-facts.ts";
+import { Cluster } from "../test/support/cluster.ts";
+import { eventually } from "../test/support/eventually.ts";
+import { enterOwnNetwork, printFigures } from "./support/agent.ts";
+import { numberFlag } from "./support/flags.ts";
+import { timeAll } from "./support/timing.ts";
+
+await ensureTool("busybox");
+await enterOwnNetwork();
+
+const podCount = numberFlag("--pods", 1000);
+const killEvery = numberFlag("--kill-every", 20);
+const podsAtOnce = 8;
+const waitMsMax = 300_000;
+/** Tells the processes of this run from others on the machine. */
+const sleep = `sleep ${1_000_000 + process.pid}`;
+
+const container = (name: string, script: string, more: object = {}) => ({
+  ...{ name, image: busyboxImage, command: ["sh", "-c", script] },
+  ...more,
+});
+const main = (more?: object) => container("main", `echo up; ${sleep} & ${sleep}`, more);
+const kinds: readonly object[] = [
+  { containers: [main()] },
+  { containers: [main(), container("side", sleep)], shareProcessNamespace: true },
+  { containers: [main({ stdin: true, tty: true })], hostUsers: false },
+  { containers: [main()], hostNetwork: true, hostPID: true },
+  {
+    containers: [main({ readinessProbe: { exec: { command: ["true"] } } })],
+    initContainers: [container("init", "true")],
+  },
+  { containers: [container("job", "echo done")], restartPolicy: "Never" },
+  {
+    containers: [main({ volumeMounts: [{ name: "memory", mountPath: "/memory", subPath: "part" }] })],
+    volumes: [{ name: "memory", emptyDir: { medium: "Memory" } }],
+  },
+];
+
+await using cluster = new Cluster();
+let restarting = Promise.resolve();
+const uids = new Set<string>();
+
+const killAll = (processes: readonly node.Process[]) => processes.forEach(({ pid }) => kill(pid, signals.SIGKILL));
+const victims: Readonly<Record<string, () => unknown>> = {
+  shim: () => killAll(node.shims(cluster)),
+  kubelet: () => killAll(node.descendants(cluster.agent!.pid).filter(({ command }) => / part kubelet/.test(command))),
+  agent: restartAgent,
+  "agent and shim": () => Promise.all([killAll(node.shims(cluster)), restartAgent()]),
+  "pause process and monitor": () =>
+    killAll([...node.pauses(cluster).slice(-1), ...node.monitors(cluster).slice(0, 1)]),
+};
+const steps = ["created", "starting", "running", "deleted"] as const;
+
+await cluster.start();
+await importBusybox(cluster);
+const before = count();
+const { perSecond } = await timeAll(podCount, podsAtOnce, live);
+const isClean = async () => Bun.deepEquals(count(), before);
+const left = await eventually("nothing is left", isClean, 120_000, 500).then(() => count(), count);
+const leaks = Object.entries(left).map(([name, value]) => [`${name}Left`, value - before[name]!] as const);
+printFigures({
+  pods: podCount,
+  kills: killEvery && Math.floor(podCount / killEvery),
+  podsPerSecond: perSecond,
+  ...Object.fromEntries(leaks),
+});
+process.exitCode = leaks.some(([, value]) => value !== 0) ? 1 : 0;
+
+/** The numbers of victims, steps and kinds have no common divisor, so every victim meets every step. */
+async function live(index: number): Promise<void> {
+  const round = (index + 1) / killEvery;
+  const reached = async (step: (typeof steps)[number]) => {
+    if (!Number.isInteger(round) || step !== steps[round % steps.length]) return;
+    await restarting;
+    await Object.values(victims)[round % Object.keys(victims).length]!();
+  };
+  const name = `pod-${index}`;
+  const path = `${node.pods}/${name}`;
+  const spec = { terminationGracePeriodSeconds: index % 2, ...kinds[index % kinds.length] };
+  await until(`${name} is created`, "POST", node.pods, ({ code }) => code === 201 || code === 409, {
+    metadata: { name },
+    spec,
+  });
+  await reached("created");
+  const { body } = await until(`${name} is bound`, "GET", path, (answer) => answer.body?.spec?.nodeName !== undefined);
+  uids.add(body.metadata.uid);
+  const logs = join(cluster.dataDirectory, "kubelet/logs", `default_${name}_${body.metadata.uid}`);
+  await eventually(`${name} gets a sandbox`, async () => existsSync(logs), waitMsMax, 2);
+  await reached("starting");
+  await until(
+    `${name} has started`,
+    "GET",
+    path,
+    (answer) => answer.code === 200 && answer.body.status.phase !== "Pending",
+  );
+  await reached("running");
+  await until(`${name} is deleted`, "DELETE", path, ({ code }) => code === 200 || code === 404);
+  await reached("deleted");
+  await until(`${name} is gone`, "GET", path, ({ code }) => code === 404);
+}
+
+/** Repeats a request until its answer is the wanted one. */
+function until(what: string, method: string, path: string, isWanted: (answer: node.Answer) => boolean, body?: object) {
+  const attempt = () => node.ask(cluster, method, path, body).then((answer) => isWanted(answer) && answer);
+  return eventually(what, attempt, waitMsMax, 200);
+}
+
+function restartAgent(): Promise<void> {
+  restarting = restarting.then(async () => void (await cluster.crash().then(() => cluster.start())));
+  return restarting;
+}
+
+function count(): Readonly<Record<string, number>> {
+  const entries = (path: string) => {
+    const folder = join(cluster.dataDirectory, path);
+    return existsSync(folder) ? readdirSync(folder).length : 0;
+  };
+  const { cgroups, ...traces } = node.traces(cluster, uids);
+  return {
+    ...traces,
+    cgroups: cgroups.length,
+    shims: node.shims(cluster).length,
+    processes: node.processes().filter(({ command }) => command.includes(sleep)).length,
+    podFolders: entries("kubelet/pods"),
+    logFolders: entries("kubelet/logs"),
+  };
+}

@@ -1,0 +1,64 @@
+/** A bar chart of kubun's lead, as SVG. The scale is logarithmic, so a bar to the left is a row in which kubun is behind. Pure. */
+import { type Comparison, formatNumber, type Result, resultsOf } from "./report.ts";
+
+const width = 900;
+const rowHeight = 24;
+const top = 76;
+const columns = { title: 16, kubun: 420, upstream: 520, barsFrom: 545, barsTo: 845 };
+const colors = { ahead: "#2f81f7", behind: "#d1242f", text: "#1f2328", faint: "#656d76", grid: "#d8dee4" };
+const ticks = [0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100];
+
+export function drawChart(comparison: Comparison): string {
+  const results = resultsOf(comparison).filter(({ isInChart }) => isInChart);
+  const leads = results.map(({ lead }) => lead);
+  const least = ticks.findLast((tick) => tick <= Math.min(1, ...leads)) ?? ticks[0]!;
+  const most = ticks.find((tick) => tick >= Math.max(2, ...leads)) ?? ticks.at(-1)!;
+  const xOf = (lead: number) => {
+    const share = Math.log(Math.min(most, Math.max(least, lead)) / least) / Math.log(most / least);
+    return Math.round(columns.barsFrom + share * (columns.barsTo - columns.barsFrom));
+  };
+  const bottom = top + results.length * rowHeight;
+  const height = bottom + 20 + comparison.conditions.length * 18;
+  const grid = ticks
+    .filter((tick) => tick >= least && tick <= most)
+    .flatMap((tick) => [
+      `<path d="M${xOf(tick)} ${top}V${bottom}" stroke="${tick === 1 ? colors.faint : colors.grid}"/>`,
+      text(xOf(tick), top - 8, `${tick}×`, `text-anchor="middle" fill="${colors.faint}"`),
+    ]);
+  return [
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" font-family="sans-serif" font-size="13" fill="${colors.text}">`,
+    `<rect width="${width}" height="${height}" rx="6" fill="#fff"/>`,
+    text(
+      columns.title,
+      30,
+      "kubun beside upstream Kubernetes: how many times faster or smaller",
+      'font-size="17" font-weight="bold"',
+    ),
+    text(columns.kubun, top - 8, "kubun", 'text-anchor="end" font-weight="bold"'),
+    text(columns.upstream, top - 8, "upstream", 'text-anchor="end" font-weight="bold"'),
+    ...grid,
+    ...results.flatMap((result, index) => drawRow(result, top + index * rowHeight, xOf)),
+    ...comparison.conditions.map((line, index) =>
+      text(columns.title, bottom + 24 + index * 18, line, `font-size="11" fill="${colors.faint}"`),
+    ),
+    "</svg>\n",
+  ].join("\n");
+}
+
+function drawRow({ title, values, lead }: Result, y: number, xOf: (lead: number) => number): readonly string[] {
+  const [left, right] = [xOf(Math.min(1, lead)), xOf(Math.max(1, lead))];
+  const baseline = y + 17;
+  const short = (value: string) => value.replace(" of a core", "");
+  return [
+    text(columns.title, baseline, title),
+    text(columns.kubun, baseline, short(values.kubun), 'text-anchor="end"'),
+    text(columns.upstream, baseline, short(values.upstream), 'text-anchor="end"'),
+    `<rect x="${left}" y="${y + 5}" width="${right - left}" height="15" fill="${lead < 1 ? colors.behind : colors.ahead}"/>`,
+    text(right + 5, baseline, `${formatNumber(lead)}×`, 'font-weight="bold"'),
+  ];
+}
+
+function text(x: number, y: number, content: string, attributes = ""): string {
+  const escaped = content.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
+  return `<text x="${x}" y="${y}"${attributes && ` ${attributes}`}>${escaped}</text>`;
+}

@@ -1,0 +1,72 @@
+/** The one client of both systems. Like client-go it speaks HTTP/2 over one connection, but it has no rate limit. */
+import { readFileSync } from "node:fs";
+import { type ClientHttp2Session, connect } from "node:http2";
+import { parseYamlDocuments } from "../../src/api/index.ts";
+
+interface Kubeconfig {
+  readonly clusters: readonly [{ readonly cluster: Readonly<Record<string, string>> }];
+  readonly users: readonly [{ readonly user: Readonly<Record<string, string>> }];
+}
+
+/** Those of Go's HTTP/2 client are as large. */
+const windowBytes = 4 * 2 ** 20;
+
+export class Client implements Disposable {
+  readonly #session: ClientHttp2Session;
+
+  constructor(kubeconfig: string) {
+    const [{ clusters, users }] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as [Kubeconfig];
+    const [{ cluster }, { user }] = [clusters[0], users[0]];
+    const decode = (base64 = "") => Buffer.from(base64, "base64");
+    this.#session = connect(cluster["server"]!, {
+      ca: decode(cluster["certificate-authority-data"]),
+      cert: decode(user["client-certificate-data"]),
+      key: decode(user["client-key-data"]),
+      settings: { initialWindowSize: windowBytes },
+      maxSessionMemory: 1000,
+    });
+    this.#session.on("connect", () => this.#session.setLocalWindowSize(2 ** 30));
+    // The requests report it.
+    this.#session.on("error", () => undefined);
+  }
+
+  /** Resolves with the body, unparsed. Rejects unless the status is 2xx. */
+  async send(method: string, path: string, body?: object, accept = "application/json"): Promise<Buffer> {
+    const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
+    const headers = { ":method": method, ":path": path, accept, ...(body ? { "content-type": type } : {}) };
+    const stream = this.#session.request(headers, { endStream: !body });
+    if (body) stream.end(JSON.stringify(body));
+    const chunks: Buffer[] = [];
+    let status = 0;
+    await new Promise((resolve, reject) => {
+      stream.on("response", (response) => (status = Number(response[":status"])));
+      stream.on("data", (chunk: Buffer) => chunks.push(chunk));
+      stream.on("close", resolve).on("error", reject);
+    });
+    const response = Buffer.concat(chunks);
+    if (status < 200 || status > 299) throw new Error(`${method} ${path}: ${status} ${response.toString()}`);
+    return response;
+  }
+
+  async get<T>(path: string): Promise<T> {
+    return JSON.parse((await this.send("GET", path)).toString()) as T;
+  }
+
+  /** Hands over each event from now on, unparsed. Resolves when the watch is open. */
+  async watch(path: string, onEvent: (line: string) => void): Promise<Disposable> {
+    const { metadata } = await this.get<{ metadata: { resourceVersion: string } }>(`${path}?limit=1`);
+    const stream = this.#session.request({ ":path": `${path}?watch=1&resourceVersion=${metadata.resourceVersion}` });
+    let rest = "";
+    stream.on("data", (chunk: Buffer) => {
+      const lines = (rest + chunk.toString("latin1")).split("\n");
+      rest = lines.pop()!;
+      for (const line of lines) if (line !== "") onEvent(line);
+    });
+    await new Promise((resolve, reject) => stream.on("response", resolve).on("error", reject));
+    return { [Symbol.dispose]: () => stream.destroy() };
+  }
+
+  [Symbol.dispose](): void {
+    this.#session.destroy();
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Gives each turn a machine of its own: network, mounts, processes and a control group. Both systems use their usual
+ * paths there, and the real machine stays as it is. All processes end with the turn.
+ */
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, join } from "node:path";
+import { mustRun } from "../../scripts/run.ts";
+import { mount } from "../../src/lib/linux/edge/index.ts";
+import { MS } from "../../src/lib/linux/index.ts";
+import type { SystemName } from "./report.ts";
+import type { Figures, Sizes } from "./rows.ts";
+
+export interface Turn {
+  readonly system: SystemName;
+  readonly sizes: Sizes;
+  readonly isStartOnly: boolean;
+}
+
+export const nodeName = "bench";
+export const nodeAddress = "192.168.77.2";
+
+const gateway = "192.168.77.1";
+
+export const figuresPath = (folder: string) => join(folder, "figures.json");
+
+/** The kubelet removes the groups of pods that it does not know, so it must not see those of the machine. */
+export const cgroupRootOf = (folder: string) => `/${basename(folder)}`;
+
+/** After a failure the folder with the logs stays. */
+export async function runIsolated(turn: Turn): Promise<Figures> {
+  const folder = mkdtempSync("/var/tmp/kubun-bench-upstream-");
+  const groups = cgroupHierarchies().map((hierarchy) => join(hierarchy, cgroupRootOf(folder)));
+  for (const group of groups) createGroup(group);
+  const namespaces = ["--net", "--uts", "--mount-proc", "--pid", "--kill-child"];
+  // The shell is process 1, and reaps orphans.
+  const command = ["sh", "-c", '"$@"; exit $?', "sh", process.execPath, join(import.meta.dir, "turn-main.ts")];
+  const child = Bun.spawn(["unshare", ...namespaces, ...command, folder, JSON.stringify(turn)], {
+    stdio: ["ignore", "inherit", "inherit"],
+  });
+  const interrupt = () => child.kill("SIGKILL");
+  process.once("SIGINT", interrupt);
+  const code = await child.exited;
+  process.off("SIGINT", interrupt);
+  for (const group of groups) await removeGroup(group);
+  if (code !== 0) throw new Error(`the turn of ${turn.system} has failed; its logs are in ${folder}/var/log`);
+  const figures = JSON.parse(readFileSync(figuresPath(folder), "utf8")) as Figures;
+  rmSync(folder, { recursive: true });
+  return figures;
+}
+
+/** What the kubelet would set for the whole machine. It finds these values in files that cover the real ones. */
+const kernelSettings = {
+  "vm/overcommit_memory": 1,
+  "vm/panic_on_oom": 0,
+  "kernel/panic": 10,
+  "kernel/panic_on_oops": 1,
+  "kernel/keys/root_maxkeys": 1_000_000,
+  "kernel/keys/root_maxbytes": 25_000_000,
+};
+
+/** To be called inside of the namespaces. */
+export async function furnish(folder: string): Promise<void> {
+  const own = (path: string) => (mkdirSync(join(folder, path), { recursive: true }), join(folder, path));
+  for (const target of ["/var/lib", "/var/log"]) mount({ source: own(target), target, flags: MS.BIND });
+  for (const target of ["/etc", "/usr/libexec"].filter((path) => existsSync(path))) {
+    const data = `lowerdir=${target},upperdir=${own(target)},workdir=${own(`work${target}`)}`;
+    mount({ source: "overlay", target, type: "overlay", data });
+  }
+  mount({ source: "tmpfs", target: "/run", type: "tmpfs" });
+  const settings = Object.entries(kernelSettings).map(([name, value]) => [`/proc/sys/${name}`, `${value}\n`] as const);
+  for (const [target, text] of settings.filter(([path]) => existsSync(path))) {
+    const source = join(own("settings"), basename(target));
+    writeFileSync(source, text);
+    mount({ source, target, flags: MS.BIND });
+  }
+  rmSync("/etc/resolv.conf", { force: true });
+  writeFileSync("/etc/resolv.conf", `nameserver ${gateway}\n`);
+  writeFileSync("/proc/sys/kernel/hostname", nodeName);
+  const network = [
+    "link set lo up",
+    "link add eth0 up type veth peer name gateway",
+    "link set gateway up",
+    `address add ${nodeAddress}/24 dev eth0`,
+    `route add default via ${gateway}`,
+  ];
+  await mustRun(["ip", "-batch", "-"], { stdin: network.join("\n") });
+}
+
+function cgroupHierarchies(): readonly string[] {
+  const root = "/sys/fs/cgroup";
+  const folders = existsSync(join(root, "cgroup.procs")) ? [root] : readdirSync(root).map((name) => join(root, name));
+  return [...new Set(folders.map((path) => realpathSync(path)))];
+}
+
+function createGroup(group: string): void {
+  mkdirSync(group);
+  // In version 1, a new set of processors is empty.
+  for (const file of ["cpuset.cpus", "cpuset.mems"].filter((name) => existsSync(join(group, "..", name)))) {
+    writeFileSync(join(group, file), readFileSync(join(group, "..", file)));
+  }
+}
+
+async function removeGroup(group: string): Promise<void> {
+  for (const entry of readdirSync(group, { withFileTypes: true })) {
+    if (entry.isDirectory()) await removeGroup(join(group, entry.name));
+  }
+  // After an interruption, processes are still dying.
+  while (readFileSync(join(group, "cgroup.procs"), "utf8") !== "") await Bun.sleep(20);
+  rmdirSync(group);
+}

@@ -1,0 +1,161 @@
+/** The rows in which containers run. */
+import { readdirSync, readFileSync } from "node:fs";
+import type { Deployment } from "../../src/api/types/apps.v1.ts";
+import type { Pod } from "../../src/api/types/core.v1.ts";
+import { quantile } from "../../src/lab/bench/figures.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { processorTicks, pssKilobytes } from "../support/agent.ts";
+import { timeAll, timeMs } from "../support/timing.ts";
+import { Client } from "./client.ts";
+import { workloadCommand } from "./images.ts";
+import { type Figures, podsAtOnce, type Sizes } from "./rows.ts";
+import type { System } from "./systems.ts";
+import { configMaps, podOf, pods, podSpec } from "./workloads.ts";
+
+const deployments = "/apis/apps/v1/namespaces/default/deployments";
+const waitMsMax = 300_000;
+
+export async function measureStart(system: System): Promise<Figures> {
+  const elapsed = stopwatch();
+  system.start();
+  await retry(system, (client) => client.send("GET", "/readyz"));
+  const ready = elapsed();
+  // The pod is refused until a controller has made its ServiceAccount.
+  await retry(system, async (client) => {
+    using starter = await watchPods(client);
+    await starter.run("first");
+  });
+  const firstPod = elapsed();
+  await removePods(system);
+  return { ready, firstPod };
+}
+
+export async function measureIdle(_: System, { idleSeconds }: Sizes): Promise<Figures> {
+  await Bun.sleep((idleSeconds * 1000) / 2);
+  const ticks = () => sumOverSystem(processorTicks);
+  const [before, elapsed] = [ticks(), stopwatch()];
+  await Bun.sleep((idleSeconds * 1000) / 2);
+  // A tick is one percent of a second.
+  return { idleProcessor: (ticks() - before) / elapsed(), idleMemory: memoryMegabytes() };
+}
+
+export async function measurePodStarts(system: System, sizes: Sizes): Promise<Figures> {
+  using client = new Client(system.kubeconfig);
+  using starter = await watchPods(client);
+  const serial = await timeAll(sizes.serialPods, 1, (index) => starter.run(`serial-${index}`));
+  const parallel = await timeAll(sizes.parallelPods, podsAtOnce, (index) => starter.run(`parallel-${index}`));
+  await removePods(system);
+  return {
+    ...{ serialPodP50: quantile(serial.eachMs, 0.5), serialPodWorst: quantile(serial.eachMs, 1) },
+    ...{ parallelPodP50: quantile(parallel.eachMs, 0.5), parallelPodWorst: quantile(parallel.eachMs, 1) },
+  };
+}
+
+export async function measureDeployment(system: System, { replicas, idleSeconds }: Sizes): Promise<Figures> {
+  using client = new Client(system.kubeconfig);
+  const path = `${deployments}/many`;
+  const createdMs = await untilAvailable(client, () =>
+    client.send("POST", deployments, deploymentOf("many", replicas)),
+  );
+  await Bun.sleep((idleSeconds * 1000) / 6);
+  const podsMemory = memoryMegabytes();
+  const change = { spec: { template: { metadata: { annotations: { version: "2" } } } } };
+  const rolloutMs = await untilAvailable(client, () => client.send("PATCH", path, change));
+  await client.send("DELETE", path);
+  await removePods(system);
+  return { deployment: createdMs / 1000, podsMemory, rollout: rolloutMs / 1000 };
+}
+
+export async function measureRecovery(system: System): Promise<Figures> {
+  await system.killControlPlane();
+  const elapsed = stopwatch();
+  system.startControlPlane();
+  await retry(system, (client) => client.send("POST", configMaps, { metadata: { generateName: "recovered-" } }));
+  const recoveredApi = elapsed();
+  await retry(system, (client) =>
+    untilAvailable(client, () => client.send("POST", deployments, deploymentOf("recovered", 1))),
+  );
+  return { recoveredApi, recoveredPod: elapsed() };
+}
+
+/** `run` creates a pod, and resolves when it is Running. */
+async function watchPods(client: Client): Promise<Disposable & { run(name: string): Promise<void> }> {
+  const waiting = new Map<string | undefined, () => void>();
+  const watch = await client.watch(pods, (line) => {
+    const { metadata, status } = (JSON.parse(line) as { object: Pod }).object;
+    if (status?.phase === "Running") waiting.get(metadata.name)?.();
+  });
+  async function run(name: string): Promise<void> {
+    const isRunning = new Promise<void>((resolve) => waiting.set(name, resolve));
+    await client.send("POST", pods, podOf(name));
+    await isRunning;
+  }
+  return { ...watch, run };
+}
+
+/** Milliseconds from the change of a Deployment until exactly its new pods are available. */
+async function untilAvailable(client: Client, change: () => Promise<unknown>): Promise<number> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  using _ = await client.watch(deployments, (line) => {
+    const { metadata, spec, status = {} } = (JSON.parse(line) as { object: Deployment }).object;
+    const counts = [status.replicas, status.updatedReplicas, status.availableReplicas];
+    if (status.observedGeneration === metadata.generation && counts.every((count) => count === spec?.replicas))
+      resolve();
+  });
+  return await timeMs(() => Promise.all([change(), promise]));
+}
+
+function deploymentOf(name: string, replicas: number) {
+  const labels = { app: name };
+  const template = { metadata: { labels }, spec: podSpec };
+  return { metadata: { name }, spec: { replicas, selector: { matchLabels: labels }, template } };
+}
+
+/** Resolves when their processes have ended too, so that the next measurement has the machine for itself. */
+async function removePods(system: System): Promise<void> {
+  await retry(system, (client) => client.send("DELETE", pods));
+  const isOfPod = (command: string) =>
+    command === workloadCommand.join(" ") || /^\/pause|containerd-shim/.test(command);
+  await eventually("all pods have ended", async () => !commands().values().some(isOfPod), waitMsMax, 200);
+}
+
+/** Each attempt has a new connection. */
+async function retry(system: System, attempt: (client: Client) => Promise<unknown>): Promise<void> {
+  const once = async () => {
+    using client = new Client(system.kubeconfig);
+    return await attempt(client).then(() => true);
+  };
+  await eventually(attempt.toString(), once, waitMsMax);
+}
+
+/** Seconds since this call. */
+function stopwatch(): () => number {
+  const began = performance.now();
+  return () => (performance.now() - began) / 1000;
+}
+
+/** Pages that processes share count once (PSS). */
+const memoryMegabytes = (): number => sumOverSystem(pssKilobytes) / 1024;
+
+/** Over all processes of the turn's namespace, except the client, its shell and the containers' own. */
+function sumOverSystem(measure: (pid: number) => number): number {
+  const own = [...commands()].filter(
+    ([pid, command]) => pid !== 1 && pid !== process.pid && command !== workloadCommand.join(" "),
+  );
+  return own.reduce((sum, [pid]) => sum + (unlessEnded(() => measure(pid)) ?? 0), 0);
+}
+
+function commands(): ReadonlyMap<number, string> {
+  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
+  const commandOf = (pid: number) => readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ").trim();
+  return new Map(pids.map((pid) => [pid, unlessEnded(() => commandOf(pid)) ?? ""]));
+}
+
+function unlessEnded<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,29 @@
+/** Upstream's programs from their Go modules, and containerd, runc and CNI plugins from Debian. All of it goes to .cache/tools. */
+import { join } from "node:path";
+import { clusterPrograms, ensurePrograms, suiteCache, suiteVersion } from "../../scripts/conformance/programs.ts";
+import { unpackDebianPackages } from "../../scripts/debian.ts";
+import { mustRun } from "../../scripts/run.ts";
+import { ensureTool } from "../../scripts/tools.ts";
+
+const debianRoot = join(suiteCache, "debian", "cluster");
+/** Of the machine's own release, because it is linked to the machine's libraries. */
+const runcRoot = join(suiteCache, "debian", "runc");
+
+export const cniPlugins = join(debianRoot, "usr/lib/cni");
+
+/** For `$PATH`. */
+export const programFolders = [join(suiteCache, "bin"), join(debianRoot, "usr/bin"), join(runcRoot, "usr/sbin")];
+
+/** Builds or downloads what is missing. Resolves with the names and versions of the programs. */
+export async function ensureUpstream(): Promise<string> {
+  const packages = ["containerd", "containernetworking-plugins"];
+  await unpackDebianPackages({ packages, suite: "sid", into: debianRoot });
+  await unpackDebianPackages({ packages: ["runc"], into: runcRoot });
+  await ensureTool("busybox");
+  await ensurePrograms(clusterPrograms);
+  const versions = ["etcd", "containerd", "runc"].map(async (name) => {
+    const output = await mustRun([Bun.which(name, { PATH: programFolders.join(":") }) ?? name, "--version"]);
+    return `${name} ${/\d+\.\d+\.\d+/.exec(output)?.[0]}`;
+  });
+  return [`Kubernetes ${suiteVersion}`, ...(await Promise.all(versions))].join(", ");
+}

@@ -1,0 +1,180 @@
+/** How each system is set up and started. Only `start` and `restartControlPlane` are timed. */
+import { existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { suiteVersion } from "../../scripts/conformance/programs.ts";
+import { mustRun, run } from "../../scripts/run.ts";
+import { parseYamlDocuments } from "../../src/api/index.ts";
+import type { Pod } from "../../src/api/types/core.v1.ts";
+import { agentPath, Cluster } from "../../test/support/cluster.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { sandboxImage, writeSandboxImage, writeWorkloadImage } from "./images.ts";
+import { cgroupRootOf, nodeAddress, nodeName } from "./isolation.ts";
+import { cniPlugins, programFolders } from "./programs.ts";
+import type { SystemName } from "./report.ts";
+
+export interface System {
+  /** Of an administrator. It may appear only after `start`. */
+  readonly kubeconfig: string;
+  start(): void;
+  /** Kills it with SIGKILL. Resolves when it has ended. */
+  killControlPlane(): Promise<void>;
+  startControlPlane(): void;
+  stop(): Promise<void>;
+}
+
+const maxPods = 250;
+const dataDirectory = "/var/lib/kubun";
+const environment = { PATH: [...programFolders, process.env.PATH].join(":") };
+
+export const prepareSystem: Readonly<Record<SystemName, (folder: string) => Promise<System>>> = {
+  kubun: prepareKubun,
+  upstream: prepareUpstream,
+};
+
+/** The agent makes its certificates while the clock runs. */
+async function prepareKubun(folder: string): Promise<System> {
+  await provideImage(join(folder, "image.tar"));
+  const agent = new Processes([[agentPath, "up", "--bind", nodeAddress, "--max-pods", String(maxPods)]]);
+  return {
+    kubeconfig: join(dataDirectory, "admin.kubeconfig"),
+    start: () => agent.start(),
+    killControlPlane: () => agent.kill("SIGKILL"),
+    startControlPlane: () => agent.start(),
+    async stop() {
+      await agent.kill("SIGTERM");
+      await mustRun([agentPath, "reset"]);
+    },
+  };
+}
+
+/** Only a running agent loads images, so they come from another one. */
+async function provideImage(archive: string): Promise<void> {
+  await using donor = new Cluster();
+  await Promise.all([donor.start(), writeWorkloadImage(archive)]);
+  await mustRun([agentPath, "image", "load", archive, "--data-dir", donor.dataDirectory]);
+  mkdirSync(join(dataDirectory, "runtime"), { recursive: true, mode: 0o700 });
+  await mustRun(["cp", "-a", join(donor.dataDirectory, "runtime/images"), join(dataDirectory, "runtime")]);
+}
+
+/**
+ * Three things favour upstream: certificates exist and containerd runs before the clock starts, the control plane is not
+ * made of static pods, and there is no CoreDNS.
+ */
+async function prepareUpstream(folder: string): Promise<System> {
+  await startContainerd(folder);
+  const controlPlane = new Processes(await runKubeadm());
+  const node = new Processes([kubeletCommand(folder), proxyCommand()]);
+  return {
+    kubeconfig: "/etc/kubernetes/super-admin.conf",
+    start() {
+      controlPlane.start();
+      node.start();
+    },
+    killControlPlane: () => controlPlane.kill("SIGKILL"),
+    startControlPlane: () => controlPlane.start(),
+    stop: async () => undefined,
+  };
+}
+
+const podRange = "10.244.0.0/16";
+const kubeadmConfig = "/etc/kubernetes/kubeadm.yaml";
+
+/** Has kubeadm write certificates, kubeconfigs and manifests. Resolves with the commands in the manifests. */
+async function runKubeadm(): Promise<readonly (readonly string[])[]> {
+  const apiVersion = "kubeadm.k8s.io/v1beta4";
+  const documents = [
+    { apiVersion, kind: "InitConfiguration", localAPIEndpoint: { advertiseAddress: nodeAddress } },
+    { apiVersion, kind: "ClusterConfiguration", kubernetesVersion: suiteVersion },
+  ];
+  write(kubeadmConfig, documents.map((document) => JSON.stringify(document)).join("\n---\n"));
+  const kubeadm = (words: string) =>
+    mustRun(["kubeadm", ...words.split(" "), "--config", kubeadmConfig], { env: environment });
+  for (const phase of ["certs all", "kubeconfig all", "etcd local", "control-plane all"])
+    await kubeadm(`init phase ${phase}`);
+  write("/etc/kubernetes/proxy.conf", await kubeadm("kubeconfig user --client-name system:kube-proxy"));
+  return ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"].map((name) => {
+    const [pod] = parseYamlDocuments(readFileSync(`/etc/kubernetes/manifests/${name}.yaml`, "utf8")) as Pod[];
+    return pod!.spec!.containers[0]!.command!;
+  });
+}
+
+function kubeletCommand(folder: string): readonly string[] {
+  const config = write("/var/lib/kubelet/config.json", {
+    apiVersion: "kubelet.config.k8s.io/v1beta1",
+    kind: "KubeletConfiguration",
+    authentication: { x509: { clientCAFile: "/etc/kubernetes/pki/ca.crt" } },
+    clusterDNS: ["10.96.0.10"],
+    clusterDomain: "cluster.local",
+    ...{ maxPods, cgroupRoot: cgroupRootOf(folder), cgroupDriver: "cgroupfs", failCgroupV1: false, failSwapOn: false },
+  });
+  return ["kubelet", `--config=${config}`, "--kubeconfig=/etc/kubernetes/kubelet.conf", `--node-ip=${nodeAddress}`];
+}
+
+function proxyCommand(): readonly string[] {
+  // The size of the table of connections is a setting of the whole machine.
+  const flags = [`--cluster-cidr=${podRange}`, `--hostname-override=${nodeName}`, "--conntrack-max-per-core=0"];
+  return ["kube-proxy", "--kubeconfig=/etc/kubernetes/proxy.conf", ...flags];
+}
+
+async function startContainerd(folder: string): Promise<void> {
+  const ipam = { type: "host-local", subnet: podRange, routes: [{ dst: "0.0.0.0/0" }] };
+  write("/etc/cni/net.d/00-bench.conflist", {
+    cniVersion: "1.0.0",
+    name: "bench",
+    plugins: [
+      { type: "bridge", bridge: "cni0", isGateway: true, ipam },
+      { type: "portmap", capabilities: { portMappings: true } },
+    ],
+  });
+  const config = `version = 3
+    disabled_plugins = ["io.containerd.internal.v1.opt"]
+    [plugins."io.containerd.cri.v1.images".pinned_images]
+    sandbox = "${sandboxImage}"
+    [plugins."io.containerd.cri.v1.runtime"]
+    restrict_oom_score_adj = true
+    disable_apparmor = true
+    [plugins."io.containerd.cri.v1.runtime".cni]
+    bin_dirs = ["${cniPlugins}"]
+    [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
+    SystemdCgroup = false`;
+  new Processes([["containerd", "--config", write("/etc/containerd/config.toml", config)]]).start();
+  const ctr = ["ctr", "--namespace", "k8s.io"];
+  await eventually(
+    "containerd answers",
+    async () =>
+      existsSync("/run/containerd/containerd.sock") &&
+      (await run([...ctr, "version"], { env: environment })).code === 0,
+  );
+  for (const writeImage of [writeSandboxImage, writeWorkloadImage]) {
+    await writeImage(join(folder, "image.tar"));
+    await mustRun([...ctr, "images", "import", "--local", join(folder, "image.tar")], { env: environment });
+  }
+}
+
+function write(path: string, content: string | object): string {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, typeof content === "string" ? content : JSON.stringify(content));
+  return path;
+}
+
+/** Programs that start and end together. Each writes to /var/log/<name>.log. */
+class Processes {
+  readonly #commands: readonly (readonly string[])[];
+  #running: Bun.Subprocess[] = [];
+
+  constructor(commands: readonly (readonly string[])[]) {
+    this.#commands = commands;
+  }
+
+  start(): void {
+    this.#running = this.#commands.map((command) => {
+      const log = openSync(`/var/log/${basename(command[0]!)}.log`, "a");
+      return Bun.spawn([...command], { stdio: ["ignore", log, log], env: environment });
+    });
+  }
+
+  async kill(signal: NodeJS.Signals): Promise<void> {
+    for (const child of this.#running) child.kill(signal);
+    await Promise.all(this.#running.map((child) => child.exited));
+  }
+}

@@ -1,0 +1,34 @@
+/** What `bench/upstream.ts` makes of its figures. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { drawChart } from "../../bench/upstream/chart.ts";
+import { type Comparison, formatTable, replaceSection } from "../../bench/upstream/report.ts";
+import { type Figures, fullSizes, rowsOf } from "../../bench/upstream/rows.ts";
+
+const even: Figures = Object.fromEntries(Object.keys(rowsOf(fullSizes)).map((name) => [name, 1]));
+const comparison: Comparison = {
+  sizes: fullSizes,
+  turns: {
+    kubun: [{ ready: 0.9 }, { ready: 0.4 }, { ...even, ready: 0.5, watch: 90_000, listProtobuf: 250 }],
+    upstream: [{ ...even, ready: 4, watch: 30_000, listProtobuf: 200 }],
+  },
+  conditions: ["R&D's machine"],
+};
+
+test("the table has medians, and a lead that is above 1 where kubun is better", () => {
+  const table = formatTable(comparison).replace(/ +/g, " ");
+  expect(table).toContain("| start → API ready | 0.5 s | 4 s | 8 × |");
+  expect(table).toContain("| events to 100 watchers | 90,000/s | 30,000/s | 3 × |");
+  expect(table).toContain("| list of 10,000 pods, protobuf | 250 ms | 200 ms | 0.8 × |");
+});
+
+test("the chart shows the row in which kubun is behind, and the conditions", () => {
+  const chart = drawChart(comparison);
+  expect(chart).toMatch(/width="[1-9]\d*" height="15" fill="#d1242f"\/>\n<text[^>]*>0\.8×/);
+  expect(chart).toContain("R&amp;D's machine");
+});
+
+test.each(["README.md", "bench/RESULTS.md"])("%s has a place for the results", (path) => {
+  const document = readFileSync(path, "utf8");
+  expect(replaceSection(replaceSection(document, "first"), "second")).toBe(replaceSection(document, "second"));
+});
