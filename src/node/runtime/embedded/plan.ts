@@ -54,7 +54,7 @@ export interface ProcessPlan {
   /** The child reports a failure on this descriptor. It is open until execve closes it. */
   readonly statusFd: number;
   readonly process: ProcessSpec;
-  /** `cgroup.procs` of every hierarchy, open for writing. */
+  /** The files of `openCgroupProcs`. */
   readonly cgroupProcs: readonly number[];
   readonly stdio: readonly [stdin: number, stdout: number, stderr: number];
   readonly terminal: boolean;

@@ -129,9 +129,11 @@ function writeSettings(layout: CgroupLayout, path: string, settings: readonly Cg
   }
 }
 
-/** File descriptors of `cgroup.procs`; writing `0` to each moves the writer in. The caller closes them. */
+/** One file for each hierarchy. A process with one thread joins the group by writing `0` to each. The caller closes them. */
 export function openCgroupProcs(layout: CgroupLayout, path: string): readonly number[] {
-  return cgroupDirectories(layout, path).map((directory) => openSync(join(directory, "cgroup.procs"), "w"));
+  // Moving a whole process takes a global lock, which may wait for an RCU grace period. Moving the own thread does not.
+  const file = layout.version === 1 ? "tasks" : "cgroup.procs";
+  return cgroupDirectories(layout, path).map((directory) => openSync(join(directory, file), "w"));
 }
 
 export interface CgroupSetting {
