@@ -9,6 +9,7 @@ import { availableParallelism } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { type CgroupResources, type ContainerResources, RuntimeError } from "../../types.ts";
 import { kill } from "../../../../lib/linux/edge/index.ts";
+import { signals } from "../../../../lib/linux/index.ts";
 
 export interface CgroupLayout {
   readonly version: 1 | 2;
@@ -223,10 +224,13 @@ export function readOomKills(layout: CgroupLayout, path: string): number {
   return Number(/^oom_kill (\d+)$/m.exec(readIfExists(file))?.[1] ?? 0);
 }
 
-/** Sends a signal to every process of the group and of those below it. Returns how many there were. */
+/** Sends a signal to every process of the group. Returns how many there were. */
 export function signalCgroup(layout: CgroupLayout, path: string, signal: number): number {
   const directory = cgroupDirectories(layout, path)[0];
-  if (directory === undefined) return 0;
+  return directory === undefined ? 0 : signalDirectory(directory, signal);
+}
+
+function signalDirectory(directory: string, signal: number): number {
   const pids = readIfExists(join(directory, "cgroup.procs")).split("\n").filter(Boolean).map(Number);
   return pids.filter((pid) => pid > 0 && kill(pid, signal)).length;
 }
@@ -236,6 +240,35 @@ export function removeCgroup(layout: CgroupLayout, path: string): boolean {
   return cgroupDirectories(layout, path)
     .map((directory) => removeDirectory(directory))
     .every((removed) => removed);
+}
+
+/** A process that has left the list of its group keeps the group busy for a moment. */
+const busyMsMax = 5_000;
+
+/**
+ * Kills the processes of the group and removes it, together with groups that the container has made in it. Waits for as
+ * long as a process lives. The group stays only if it is busy for another reason.
+ */
+export async function destroyCgroup(layout: CgroupLayout, path: string): Promise<void> {
+  let busyMs = 0;
+  for (let pauseMs = 1; busyMs < busyMsMax && !removeCgroup(layout, path); pauseMs = Math.min(2 * pauseMs, 500)) {
+    const directories = cgroupDirectories(layout, path).flatMap(treeOf);
+    const killed = directories.reduce((sum, directory) => sum + signalDirectory(directory, signals.SIGKILL), 0);
+    for (const directory of directories) removeDirectory(directory);
+    if (killed === 0) busyMs += pauseMs;
+    await Bun.sleep(pauseMs);
+  }
+}
+
+/** The directory and those below it, deepest first. Empty when it is gone. */
+function treeOf(directory: string): readonly string[] {
+  try {
+    const below = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+    return [...below.flatMap(({ name }) => treeOf(join(directory, name))), directory];
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw error;
+  }
 }
 
 /** Removes a group and then its parents as long as they are empty, but not `root` itself. */
@@ -262,7 +295,8 @@ function readIfExists(path: string): string {
     return readFileSync(path, "utf8");
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "ENODEV") return "";
+    // EOPNOTSUPP: a threaded group of version 2 has no list of processes.
+    if (["ENOENT", "ENODEV", "ENOTSUP", "EOPNOTSUPP"].includes(code ?? "")) return "";
     throw error;
   }
 }

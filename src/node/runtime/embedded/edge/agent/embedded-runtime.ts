@@ -349,7 +349,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       const { sandbox } = found;
       sandbox.containers.delete(containerId);
       if (sandbox.live) await sandbox.client.call({ type: "forget", containerId }).catch(ignoreRuntimeError);
-      await rm(containerPath(this.#paths, containerId), { recursive: true, force: true });
+      await sandbox.disposeContainer(containerId);
       for (const path of logFiles(sandbox, found.entry)) await rm(path, { force: true });
       this.images.collect();
       this.#changed(sandboxId);

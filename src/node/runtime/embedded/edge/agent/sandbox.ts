@@ -9,6 +9,7 @@ import { mountShm } from "./agent-binary.ts";
 import {
   type CgroupLayout,
   createCgroup,
+  destroyCgroup,
   removeCgroupUpwards,
   signalCgroup,
   updateCgroup,
@@ -209,16 +210,20 @@ export class Sandbox {
   async dispose(): Promise<void> {
     const host = this.#host;
     const { config, id } = this.record;
-    for (const containerId of this.containers.keys()) {
-      removeCgroupUpwards(host.cgroups, containerCgroup(host.cgroupRoot, config, containerId), "");
-      await rm(containerPath(host, containerId), { recursive: true, force: true });
-    }
+    for (const containerId of this.containers.keys()) await this.disposeContainer(containerId);
     this.containers.clear();
     removeCgroupUpwards(host.cgroups, sandboxCgroup(host.cgroupRoot, config), "");
     unmount(shmPath(host, id));
     rmSync(shmPath(host, id), { recursive: true, force: true });
     rmSync(shimSocketPath(host, id), { force: true });
     await rm(sandboxPath(host, id), { recursive: true, force: true });
+  }
+
+  /** The group goes first: after a crash, only the files tell that it exists. */
+  async disposeContainer(containerId: string): Promise<void> {
+    const host = this.#host;
+    await destroyCgroup(host.cgroups, containerCgroup(host.cgroupRoot, this.record.config, containerId));
+    await rm(containerPath(host, containerId), { recursive: true, force: true });
   }
 
   /** Resolves when the condition holds. The condition is checked at every change of a container. */

@@ -62,6 +62,8 @@ function check(title: string, body: (context: Context) => Promise<void>): void {
     await body(context).finally(() => context.dispose());
     expect(readFileSync(shimLogPath(paths), "utf8")).toBe("");
     await until(() => processesOfPods() === "");
+    const hierarchies = ["", ...readdirSync("/sys/fs/cgroup")].map((name) => join("/sys/fs/cgroup", name));
+    expect(hierarchies.filter((path) => existsSync(join(path, embedded.cgroupRoot)))).toEqual([]);
   });
 }
 
@@ -191,6 +193,7 @@ describe("without agent and shim", () => {
     });
     expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 255, reason: "Unknown" });
     expect((await runtime.listSandboxes()).map(({ state }) => state)).toEqual(["notReady"]);
+    await runtime.removeContainer(containerId);
   });
 
   check("a fence ends its containers", async ({ runtime, sandbox, run }) => {
@@ -224,6 +227,11 @@ describe("one pod does not disturb another", () => {
     expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 255, reason: "Unknown" });
     await until(() => !isAlive(process));
     expect((await containerStatus(runtime, other.containerId)).state).toBe("running");
+  });
+
+  check("groups that a privileged container has made end with it", async ({ output }) => {
+    const script = "cd /sys/fs/cgroup; cd pids 2>/dev/null; mkdir -p own/inner && echo made";
+    expect(await output({ command: ["sh", "-c", script], security: { privileged: true } })).toBe("made\n");
   });
 
   check("while pods flood their logs, another one starts and is heard", async ({ run, output }) => {

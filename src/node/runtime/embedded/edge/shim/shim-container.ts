@@ -22,10 +22,9 @@ import {
   cgroupDirectories,
   type CgroupLayout,
   createCgroup,
+  destroyCgroup,
   openCgroupProcs,
   readOomKills,
-  removeCgroup,
-  signalCgroup,
 } from "../cgroup.ts";
 import { confineDevices } from "../device-cgroup.ts";
 import type { Connection } from "../connection.ts";
@@ -393,12 +392,7 @@ export class ShimContainer {
   /** Kills the processes that are left, as in a shared PID namespace. One that hangs in the kernel delays only its container. */
   async #destroyCgroup(): Promise<void> {
     const { cgroups } = this.#context;
-    if (!cgroups) return;
-    for (let pauseMs = 1; !removeCgroup(cgroups, this.#cgroup); pauseMs = Math.min(2 * pauseMs, 1000)) {
-      // A process is still dying, or the container has made groups of its own. Removing the sandbox tries again.
-      if (signalCgroup(cgroups, this.#cgroup, signals.SIGKILL) === 0) return;
-      await Bun.sleep(pauseMs);
-    }
+    if (cgroups) await destroyCgroup(cgroups, this.#cgroup);
   }
 
   /** Stop signal now, SIGKILL when the grace has passed. An earlier deadline wins over a later one. */
