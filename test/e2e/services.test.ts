@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle, request } from "./harness.ts";
-import { buildSelf, busyboxImage, importBusybox } from "./images.ts";
+import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
 
 describe.skipIf(obstacle !== undefined)("Services", () => {
   let cluster: Cluster;
@@ -95,6 +95,38 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     const options = ["--image", busyboxImage, "--restart=Never", "--rm", "--attach", "--quiet"];
     return cluster.must(["run", "client", ...options, "--", "wget", "-qO-", url]);
   };
+
+  test("a deleted pod serves on while the Service has no other", async () => {
+    await cluster.must([
+      "run",
+      "last",
+      "--image",
+      selfImage,
+      "--port=8080",
+      "--expose",
+      "--",
+      "hello",
+      "--drain-ms",
+      "600000",
+    ]);
+    const address = await cluster.must(["get", "service/last", "-o", "jsonpath={.spec.clusterIP}"]);
+    const ask = () => request(`http://${address}:8080/`);
+    await eventually("an answer", ask);
+    await cluster.must(["delete", "pod/last", "--wait=false", "--grace-period=600"]);
+    await eventually("the signal", async () => (await cluster.must(["logs", "last"])).includes("draining"));
+    const conditions = [
+      "get",
+      "endpointslices",
+      "-l",
+      "kubernetes.io/service-name=last",
+      "-o",
+      "jsonpath={..conditions}",
+    ];
+    await eventually("the slice", async () => (await cluster.must(conditions)).includes('"terminating":true'));
+    expect(JSON.parse(await cluster.must(conditions))).toEqual({ ready: false, serving: true, terminating: true });
+    expect((await ask()).pod).toBe("last");
+    await cluster.must(["delete", "pod/last", "service/last", "--now"]);
+  }, 90_000);
 
   test("ClusterIPs are objects, and a further range gives addresses", async () => {
     const address = await cluster.must(["get", "service/web", "-o", "jsonpath={.spec.clusterIP}"]);

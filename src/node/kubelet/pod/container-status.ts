@@ -38,7 +38,9 @@ export function containerStatusOf(input: ContainerStatusInput, target: Container
   const { state, lastState } = statesOf(input, target, reported);
   const probes = state.running && latest ? view.probes(latest.id) : { started: false, ready: false };
   const started = probes.started && !isHooked(view, target);
-  const isServing = role !== "ephemeral" && started && probes.ready && view.termination === undefined;
+  // Endpoints know of a deletion, and use such a pod only if there is no other. They do not know of other reasons to stop.
+  const isStopped = view.termination !== undefined && view.pod.metadata.deletionTimestamp === undefined;
+  const isServing = role !== "ephemeral" && started && probes.ready && !isStopped;
   const user = latest?.user && { linux: { ...pickIds(latest.user), supplementalGroups: [...latest.user.groups] } };
   const inForce = (latest && view.resize.inForce.get(latest.id)?.own) ?? container.resources;
   const containerID = latest && latest.state !== "created" ? `${input.runtimeName}://${latest.id}` : undefined;
