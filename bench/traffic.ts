@@ -4,7 +4,7 @@
  * many requests have failed, for how long, and the slowest one that has not. With `iperf3`, also the throughput between pods.
  * Needs root.
  *
- *   bun bench/traffic.ts [-o json] [--seconds 20]
+ *   bun bench/traffic.ts [-o json] [--seconds 20] [--only PART-OF-A-NAME]
  */
 import { Resolver } from "node:dns/promises";
 import { loadavg } from "node:os";
@@ -23,7 +23,7 @@ interface Sample {
   readonly error?: string;
 }
 
-const options = { ask: flag("--ask", ""), faultSeconds: numberFlag("--seconds", 20) };
+const options = { ask: flag("--ask", ""), only: flag("--only", ""), faultSeconds: numberFlag("--seconds", 20) };
 const host = "shop.example.com";
 const intervalMs = 100;
 /** A client gives up after this time. */
@@ -44,7 +44,7 @@ async function main(): Promise<void> {
   const isFirst = service.metadata.annotations!["kubun.dev/announced-by"]!.startsWith(m1.machine.name);
   // The witness never fails. Clients of the Ingress, the ClusterIP and DNS use it.
   const [announcer, witness] = isFirst ? [m1, m2] : [m2, m1];
-  const throughput = await measureThroughput(witness, far);
+  const throughput = options.only === "" ? await measureThroughput(witness, far) : [];
   using stack = new DisposableStack();
   const paths = {
     "load balancer": startAsking(stack, `http://${service.status!.loadBalancer!.ingress![0]!.ip}/`),
@@ -57,6 +57,7 @@ async function main(): Promise<void> {
   const roles = new Map(Object.entries({ witness, announcer, far }).map(([role, { machine }]) => [machine.name, role]));
   const rows: object[] = [];
   for (const [event, happen] of Object.entries(events(witness, announcer, far))) {
+    if (!event.includes(options.only)) continue;
     await eventually("a sound cluster", async () => (await isSpread(witness)) && isServed(), recoveryMsMax);
     if (!isJson) console.log(`${event} …`);
     const leader = await leaderOf(witness);
