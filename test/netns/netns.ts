@@ -127,6 +127,8 @@ export function timeConnects(
 
 interface ConnectOptions {
   readonly from?: string;
+  /** Only with `from`. Default: any. */
+  readonly fromPort?: number;
   readonly timeoutMs?: number;
 }
 
@@ -268,7 +270,8 @@ function connectTcp(address: string, port: number, options: ConnectOptions): Con
   const fd = check(libc.socket(domainOf(address), SOCK.stream, 0), "socket");
   try {
     setTimeouts(fd, options.timeoutMs ?? receiveTimeoutMs);
-    if (options.from !== undefined) check(libc.bind(fd, ptr(socketAddress(options.from, 0)), addressBytes), "bind");
+    if (options.from !== undefined)
+      check(libc.bind(fd, ptr(socketAddress(options.from, options.fromPort ?? 0)), addressBytes), "bind");
     check(libc.connect(fd, ptr(socketAddress(address, port)), addressBytes), "connect");
     setTimeouts(fd, receiveTimeoutMs);
     return new Connection(fd, address);

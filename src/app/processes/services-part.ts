@@ -5,7 +5,7 @@ import type { KeepRunning, Running, World } from "../../lib/base/index.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "../../node/announcer/edge/index.ts";
 import { startAnnouncer } from "../../node/announcer/index.ts";
 import { createDns } from "../../node/dns/edge/index.ts";
-import { createDataplanes, HealthCheckPorts } from "../../node/proxy/edge/index.ts";
+import { createDataplanes, HealthCheckPorts, raiseConntrackSettings } from "../../node/proxy/edge/index.ts";
 import { createProxy } from "../../node/proxy/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
@@ -81,6 +81,7 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
     });
     proxy.start();
     await proxy.synced;
+    if (name !== "userspace") raiseConntrackSettings(world.log);
     // Rules come first: whoever learns of the address must be served.
     const announcer = startAnnouncer({
       ...{ world, services, nodes, client, nodeName: config.nodeName },

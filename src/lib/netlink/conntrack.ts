@@ -1,12 +1,14 @@
 /** ctnetlink: lists and deletes connections that the kernel tracks. */
 import { formatIpBytes, type IpFamily } from "../base/index.ts";
-import { decodeAttributes, decodeU16be, type Attributes } from "./codec.ts";
+import { decodeAttributes, decodeU16be, decodeU32be, type Attributes } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
 const NFNL_SUBSYS_CTNETLINK = 1;
 const IPCTNL_MSG_CT = { get: 1, delete: 2 } as const;
-const CTA = { tupleOriginal: 1, tupleReply: 2 } as const;
+const CTA = { tupleOriginal: 1, tupleReply: 2, status: 3, statusMask: 26 } as const;
+const IPS = { seenReply: 1 << 1, destinationNat: 1 << 5 } as const;
+const TCP = 6;
 const CTA_TUPLE = { ip: 1, protocol: 2 } as const;
 const CTA_IP = { IPv4: { source: 1, destination: 2 }, IPv6: { source: 3, destination: 4 } } as const;
 const CTA_PROTO = { number: 1, sourcePort: 2, destinationPort: 3 } as const;
@@ -31,13 +33,34 @@ export interface Tuple {
  * is handled by the current rules. Reads the whole table, so it is for rare events only.
  */
 export function forgetConnections(family: IpFamily, select: (connection: Connection) => boolean): number {
+  return forget(family, select, { mask: 0, bits: 0 });
+}
+
+/**
+ * Deletes TCP connections that were translated to one of `endpoints` (`address:port`) and have got no answer. Since Linux 5.15,
+ * the kernel sends only such entries.
+ */
+export function forgetUnanswered(family: IpFamily, endpoints: ReadonlySet<string>): number {
+  const select = ({ protocol, reply }: Connection) =>
+    protocol === TCP && endpoints.has(`${reply.source}:${reply.sourcePort}`);
+  return forget(family, select, { mask: IPS.seenReply | IPS.destinationNat, bits: IPS.destinationNat });
+}
+
+/** `status`: which of the bits in `mask` a connection must have. */
+function forget(
+  family: IpFamily,
+  select: (connection: Connection) => boolean,
+  status: { readonly mask: number; readonly bits: number },
+): number {
   using netlink = new NetlinkSocket(NETLINK.netfilter);
   let forgotten = 0;
   const get = IPCTNL_MSG_CT.get | (NFNL_SUBSYS_CTNETLINK << 8);
-  for (const message of netlink.dump("list connections", get, (writer) =>
-    writer.u8(familyNumbers[family], 0).u16be(0),
-  )) {
+  for (const message of netlink.dump("list connections", get, (writer) => {
+    writer.u8(familyNumbers[family], 0).u16be(0);
+    if (status.mask !== 0) writer.attributeU32be(CTA.status, status.bits).attributeU32be(CTA.statusMask, status.mask);
+  })) {
     const attributes = decodeAttributes(message.body.subarray(4));
+    if ((decodeU32be(attributes.get(CTA.status) ?? new Uint8Array(4)) & status.mask) !== status.bits) continue;
     const tuple = attributes.get(CTA.tupleOriginal);
     const connection = decodeConnection(family, attributes);
     if (tuple === undefined || connection === undefined || !select(connection)) continue;

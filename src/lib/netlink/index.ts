@@ -1,4 +1,4 @@
-export { forgetConnections } from "./conntrack.ts";
+export { forgetConnections, forgetUnanswered } from "./conntrack.ts";
 export type { Connection, Tuple } from "./conntrack.ts";
 export * as nft from "./nft-expressions.ts";
 export type { Expression, Verdict } from "./nft-expressions.ts";

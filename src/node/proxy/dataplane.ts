@@ -23,6 +23,8 @@ export interface Dataplane {
    * too.
    */
   close(): void;
+  /** Forgets TCP connections that were led to these endpoints (`address:port`) and have got no answer. */
+  forgetAttempts?(endpoints: ReadonlySet<string>): void;
   /** Removes all rules, also those of an earlier run. */
   destroy(): Promise<void>;
 }

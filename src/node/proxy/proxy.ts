@@ -15,6 +15,7 @@ import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
 import { planService, serviceNameLabel } from "./plan.ts";
 import { RuleTable } from "./rule-table.ts";
+import { StaleAttempts } from "./stale-attempts.ts";
 
 export interface ProxyOptions {
   readonly world: World;
@@ -76,6 +77,7 @@ class ServiceProxy implements Proxy {
   /** `namespace/name` of Services whose rules must be planned again. */
   readonly #dirty = new Set<string>();
   readonly #synced = Promise.withResolvers<void>();
+  readonly #attempts: StaleAttempts;
   readonly #loop: ApplyLoop;
   #unsubscribe: (() => void)[] = [];
   #isStarted = false;
@@ -86,6 +88,7 @@ class ServiceProxy implements Proxy {
     this.#log = options.world.log.with({ component: "proxy" });
     this.#servedAddresses = new Set(options.servedAddresses);
     this.#tables = new Map(options.dataplanes.map((dataplane) => [dataplane, new RuleTable()]));
+    this.#attempts = new StaleAttempts(options.world);
     this.#loop = new ApplyLoop({
       ...{ world: options.world, log: this.#log, what: "Service rules", verifyMs },
       apply: (everything) => this.#apply(everything),
@@ -102,7 +105,7 @@ class ServiceProxy implements Proxy {
     this.#isStarted = true;
     const { services, endpointSlices, dataplanes, reserved } = this.#options;
     for (const { description, family } of dataplanes) this.#log.info(description, { family });
-    endpointSlices.addIndex(serviceIndex, serviceOf);
+    endpointSlices.addIndex(serviceIndex, (slice) => (isForDnsOnly(slice) ? [] : serviceOf(slice)));
     this.#unsubscribe = [
       services.subscribe((change) => this.#onService(change)),
       endpointSlices.subscribe((change) => this.#onSlice(change)),
@@ -131,6 +134,7 @@ class ServiceProxy implements Proxy {
 
   async #halt(): Promise<void> {
     this.#isStopped = true;
+    this.#attempts.stop();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#unsubscribe = [];
     await this.#loop.stop();
@@ -173,6 +177,7 @@ class ServiceProxy implements Proxy {
         const changes = table.takeChanges();
         if (everything) await dataplane.replace(table.frontends());
         else if (changes.length > 0) await dataplane.update(changes);
+        this.#attempts.add(dataplane, changes);
       }
       healthChecks?.setProxyHealthy(true);
       this.stats.applied++;
@@ -215,3 +220,7 @@ export function serviceOf(slice: EndpointSlice): readonly string[] {
   const name = slice.metadata.labels?.[serviceNameLabel];
   return name === undefined ? [] : [`${slice.metadata.namespace}/${name}`];
 }
+
+/** kube-proxy does not watch slices with this label, whatever their Service is. */
+const isForDnsOnly = ({ metadata }: EndpointSlice): boolean =>
+  metadata.labels?.["service.kubernetes.io/headless"] !== undefined;

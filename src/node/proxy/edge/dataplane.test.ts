@@ -22,6 +22,7 @@ import { IptablesDataplane } from "./iptables.ts";
 import { releasePorts } from "./release-ports.ts";
 import { NftDataplane } from "./nftables.ts";
 import { createProxy, type Proxy } from "../proxy.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { testFolder } from "../../../../test/support/test-folder.ts";
 
 const world = createSystemWorld({ level: "error" });
@@ -378,6 +379,35 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
     flow.send("two");
     expect(serverB.receive()).toMatchObject({ text: "two", address: client.ip });
   });
+
+  test("an attempt to connect moves on when its endpoint is dead and goes; an open connection stays", async () => {
+    const [a, b, dead, client] = [await pod("a"), await pod("b"), await pod("dead"), await pod("client")];
+    const [serverA, serverB] = [serve(a), serve(b)];
+    const lead = async (to: Pod): Promise<void> => {
+      endpointSlices.put(slice("web", [to.ip], [{ port: 8080 }]));
+      await applied();
+    };
+    services.put(service("web", vip, [{ port: 80 }]));
+    proxy.start();
+    await lead(a);
+    using open = client.namespace.connect(vip, 80);
+    using accepted = serverA.accept();
+    dead.namespace.run(() => {
+      using route = new RouteSocket();
+      route.setDown(route.link("eth0")!.index);
+    });
+    await lead(dead);
+    const from = { from: client.ip, fromPort: 4000, timeoutMs: 50 };
+    const isServed = async (): Promise<boolean> => {
+      using _connection = client.namespace.connect(vip, 80, from);
+      return serverB.hasConnection;
+    };
+    await expect(isServed()).rejects.toThrow();
+    await lead(b);
+    await eventually("a connection from the same port", isServed, 20_000);
+    open.write("still there");
+    expect(accepted.read()).toBe("still there");
+  }, 30_000);
 
   test("session affinity keeps a client where it is until its endpoint goes", async () => {
     const servers = [await pod("a"), await pod("b"), await pod("c"), await pod("d")];

@@ -2,3 +2,4 @@ export { createDataplanes } from "./create-dataplane.ts";
 export type { DataplaneOptions, ProxyMode } from "./create-dataplane.ts";
 export { HealthCheckPorts } from "./health-checks.ts";
 export { releasePorts } from "./release-ports.ts";
+export { raiseConntrackSettings } from "./conntrack-settings.ts";

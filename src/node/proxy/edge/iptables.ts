@@ -1,6 +1,6 @@
 /** The iptables dataplane, for kernels or containers without access to nf_tables. Edge file. */
 import type { IpFamily, Logger } from "../../../lib/base/index.ts";
-import { forgetConnections } from "../../../lib/netlink/index.ts";
+import { forgetConnections, forgetUnanswered } from "../../../lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import {
   chainPrefix,
@@ -124,6 +124,10 @@ export class IptablesDataplane implements Dataplane {
       });
     }
     return found;
+  }
+
+  forgetAttempts(endpoints: ReadonlySet<string>): void {
+    forgetUnanswered(this.family, endpoints);
   }
 
   #forget(changes: readonly FrontendChange[]): void {

@@ -1,6 +1,6 @@
 /** The nf_tables dataplane: converts frontends to set elements and commits them over netlink. Edge file. */
 import type { IpFamily, Logger } from "../../../lib/base/index.ts";
-import { forgetConnections, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
+import { forgetConnections, forgetUnanswered, NftBatch, NftSocket } from "../../../lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
 import { commitChange, emptyState, planChange, planReplacement } from "../rules/nft-diff.ts";
 import { addEndpointChain, beginTable, type Layout } from "../rules/nft-layout.ts";
@@ -109,6 +109,10 @@ export class NftDataplane implements Dataplane {
     if (batch.isEmpty) return;
     this.#nft.commit(batch);
     this.#generation = this.#nft.generation();
+  }
+
+  forgetAttempts(endpoints: ReadonlySet<string>): void {
+    forgetUnanswered(this.family, endpoints);
   }
 
   #forget(isStale: ReturnType<typeof staleUdpFlows>): void {

@@ -37,7 +37,8 @@ function losesEndpoints(before: Frontend | undefined, after: Frontend | undefine
   return old.some((endpoint) => !next.has(endpoint));
 }
 
-function endpointKeys(frontend: Frontend | undefined): string[] {
+/** `address:port` */
+export function endpointKeys(frontend: Frontend | undefined): string[] {
   const endpoints: readonly Backend[] = frontend === undefined ? [] : endpointsOfFrontend(frontend);
   return endpoints.map(({ address, port }) => `${address}:${port}`);
 }
