@@ -70,10 +70,14 @@ async function roundMs(count: number): Promise<number> {
       if (waiting.size === 0) resolve();
     });
     await web.report({ requests });
-    await promise.finally(unsubscribe);
+    // On a slow machine the report would become too old.
+    const repeating = setInterval(() => void web.report({ requests }), 15_000);
+    await promise;
+    clearInterval(repeating);
+    unsubscribe();
   };
   await round(10);
-  return cpuMsOf(() => round(20));
+  return await cpuMsOf(() => round(20));
 }
 
 const days = range(numberFlag("--days", 5)).map((seed) => simulateDay(seed + 1));

@@ -44,7 +44,7 @@ export function stopScript({ agent, folder }: BackgroundAgent): string {
   return `
     if cd ${quote([folder])} 2>/dev/null; then
       while ${isRunning}; do kill "$(cat pid)" || true; sleep 0.2; done
-      [ ! -e data/node.json ] || ${quote(agent)} reset --yes --data-dir "$PWD/data"
+      [ ! -e data/node.json ] || ${quote(agent)} reset --yes --data-dir "$PWD/data" </dev/null
       cd / && rm -rf --one-file-system ${quote([folder])}
     fi`;
 }

@@ -1,0 +1,73 @@
+/** The providers with real programs and servers. The provider `local` has an end-to-end test. */
+import { expect, test } from "bun:test";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { NodePoolSpec } from "../../src/api/index.ts";
+import { createProviders } from "../../src/control/autoscaler/edge/index.ts";
+import { run, startScript, stopScript } from "../../src/control/autoscaler/edge/join.ts";
+import { until } from "../support/eventually.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { machine, pool } from "./objects.ts";
+
+const { signal } = new AbortController();
+const joining = "join 192.0.2.1:6443 --role worker --node-name m --taint gpu=:NoSchedule";
+
+function start(provider: NodePoolSpec["provider"], script = "") {
+  const folder = testFolder();
+  const program = join(folder, "cloud");
+  writeFileSync(program, `#!/bin/sh\n${script}`);
+  chmodSync(program, 0o755);
+  return {
+    ...{ folder, program, ...createProviders({ folder, server: "192.0.2.1:6443", agentCommand: [] }) },
+    member: { pool: pool("p", { provider, taints: [{ key: "gpu", effect: "NoSchedule" }] }), machine: machine("m") },
+    read: (name: string) => readFileSync(join(folder, name), "utf8"),
+  };
+}
+
+test("a command gets the token in its environment, and its last words are the error", async () => {
+  const script = `[ $1 = create ] || { echo no such machine >&2; exit 3; }; echo "$* $KUBUN_TOKEN $KUBUN_ARGUMENTS" >"$0.out"`;
+  const cloud = start({ command: { name: "cloud", args: ["large"] } }, script);
+  await cloud.create(cloud.member, "secret", signal);
+  expect(cloud.read("cloud.out")).toBe(`create m large secret ${joining}\n`);
+  await expect(cloud.delete(cloud.member, signal)).rejects.toThrow("no such machine");
+});
+
+test("a command that hangs is ended", async () => {
+  const cloud = start({ command: { name: "cloud" } }, `touch "$0.out"; exec sleep 600`);
+  const limit = new AbortController();
+  const creating = cloud.create(cloud.member, "secret", limit.signal);
+  await until(() => existsSync(join(cloud.folder, "cloud.out")));
+  limit.abort();
+  await expect(creating).rejects.toThrow("SIGKILL");
+});
+
+test("a webhook gets JSON and the bearer token, and no redirect is followed", async () => {
+  const received: unknown[] = [];
+  const answers = [new Response(), new Response("quota", { status: 403 }), Response.redirect("/elsewhere", 307)];
+  await using server = Bun.serve({
+    ...{ hostname: "127.0.0.1", port: 0 },
+    async fetch(request) {
+      received.push([request.headers.get("authorization"), await request.json()]);
+      return answers.shift()!;
+    },
+  });
+  const cloud = start({ webhook: { url: server.url.href, tokenFile: "token" } });
+  writeFileSync(join(cloud.folder, "token"), "key\n");
+  await cloud.create(cloud.member, "secret", signal);
+  await expect(cloud.delete(cloud.member, signal)).rejects.toThrow("answered 403: quota");
+  await expect(cloud.delete(cloud.member, signal)).rejects.toThrow();
+  expect(received).toHaveLength(3);
+  expect(received.slice(0, 2)).toEqual([
+    ["Bearer key", { action: "create", pool: "p", name: "m", token: "secret", arguments: joining.split(" ") }],
+    ["Bearer key", { action: "delete", pool: "p", name: "m" }],
+  ]);
+});
+
+test("the scripts start one agent however often they run, and remove it", async () => {
+  const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exit 0; mkdir data; touch data/node.json; exec sleep 600`;
+  const { folder, program, read } = start({ local: {} }, script);
+  const agent = { agent: [program], folder: join(folder, "it's here") };
+  const starting = startScript(agent, ["join"], "secret");
+  await run(["sh", "-e"], { input: starting + starting + stopScript(agent) + stopScript(agent) });
+  expect([read("cloud.out"), existsSync(agent.folder)]).toEqual(["join secret\nreset \n", false]);
+});
