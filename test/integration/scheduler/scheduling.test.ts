@@ -201,3 +201,15 @@ test("from creation to binding takes a few milliseconds on an idle cluster", asy
   console.log(`create to bound: p50 ${times[15]!.toFixed(1)} ms, slowest ${times.at(-1)!.toFixed(1)} ms`);
   expect(times.length).toBe(30);
 });
+
+test("a pod that waits for room gets a new node as soon as this has lost its taint", async () => {
+  await using cluster = await startCluster({ scheduler: true });
+  await addNode(cluster, newNode("full"));
+  await cluster.client.create(resources.pods, asking("first", "3"));
+  await bound(cluster, "first");
+  await cluster.client.create(resources.pods, asking("second", "3"));
+  await refused(cluster, "second");
+  await addNode(cluster, newNode("new", { taints: [{ key: "node.kubernetes.io/not-ready", effect: "NoSchedule" }] }));
+  await cluster.client.patch(resources.nodes, { name: "new" }, { spec: { taints: null } }, { type: "merge" });
+  expect(await bound(cluster, "second")).toBe("new");
+});

@@ -169,7 +169,9 @@ export class Engine {
   mayFitAfterEvent(pod: PodInfo, node: NodeInfo, refusedBy: ReadonlySet<PluginName>): boolean {
     for (const plugin of refusedBy) if (!this.#nodeOnly.has(plugin)) return true;
     if (!node.node) return false;
-    if (this.#snapshot.cluster.withoutNomination(pod, () => this.fits(pod, node))) return true;
+    const status = this.#snapshot.cluster.withoutNomination(pod, () => this.statusAt(pod, node));
+    // Another plugin refuses now, as for a new node with its taint. With another attempt the pod waits for its events, too.
+    if (status === passes || !refusedBy.has(this.#statuses.get(status).plugin)) return true;
     for (const { template } of node.pods) if (template.priority < pod.template.priority) return true;
     return false;
   }
