@@ -12,7 +12,10 @@ import { readMemberInfos } from "./member-info.ts";
 export async function listServers(call: ClusterCall): Promise<Response> {
   const records = await readNodes(call.storage, true);
   const caller = records.find(({ name }) => name === callingNode(call));
-  return Response.json({ servers: serverAddresses(records), role: caller?.role ?? "worker" } satisfies ServerList);
+  return Response.json({
+    servers: serverAddresses(records, caller),
+    role: caller?.role ?? "worker",
+  } satisfies ServerList);
 }
 
 export async function listMembers({ storage, member }: ClusterCall): Promise<Response> {

@@ -3,7 +3,7 @@
  * certificates. The record of the node is written before the answer is sent. A node that did not receive its answer can
  * ask again.
  */
-import type { World } from "../../lib/base/index.ts";
+import { isLoopbackIp, type World } from "../../lib/base/index.ts";
 import type { Storage } from "../mvcc/index.ts";
 import type { ClusterSettings, JoinAnswer, JoinRequest, ServerAddress } from "./protocol.ts";
 import { serversWanted } from "./promotion-plan.ts";
@@ -81,7 +81,7 @@ export class JoinService {
     await this.#checkRequest(request);
     const record = await this.#admit(request);
     const { clusterId, settings } = this.#options;
-    const servers = serverAddresses(await this.#records());
+    const servers = serverAddresses(await this.#records(), record);
     const files = await this.#options.files(record);
     return { role: record.role, clusterId, memberId: record.memberId, settings, servers, files };
   }
@@ -201,10 +201,18 @@ export class JoinService {
   }
 }
 
-export function serverAddresses(records: readonly NodeRecord[]): readonly ServerAddress[] {
+export function serverAddresses(
+  records: readonly NodeRecord[],
+  asking: NodeRecord | undefined,
+): readonly ServerAddress[] {
+  // A server without a network has a loopback address. For a node in a namespace beside it, that would be the node itself.
+  const isElsewhere = asking !== undefined && !isLoopbackIp(asking.address);
   return records
     .filter(({ role }) => role === "server")
-    .map(({ name, address, apiPort }) => ({ name, address, port: apiPort }));
+    .map(({ name, address, endpoint, apiPort }) => ({
+      ...{ name, port: apiPort },
+      address: isElsewhere && isLoopbackIp(address) ? endpoint || address : address,
+    }));
 }
 
 /** `v1.36.0+kubun…` → `v1.36` */
