@@ -18,6 +18,7 @@ spec:
           image: kubun.local/agent:latest
           imagePullPolicy: IfNotPresent
           args: [hello]
+          resources: { requests: { cpu: 100m } }
           readinessProbe: { httpGet: { path: /healthz, port: 8080 }, periodSeconds: 1 }
 ---
 apiVersion: v1

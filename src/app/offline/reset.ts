@@ -7,7 +7,7 @@ import { unmountTree } from "../../lib/linux/edge/index.ts";
 import { destroyDns } from "../../node/dns/edge/index.ts";
 import { destroyCsiMounts, destroyPodLogs } from "../../node/kubelet/edge/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
-import { createDataplanes } from "../../node/proxy/edge/index.ts";
+import { createDataplanes, NftPacketCounters } from "../../node/proxy/edge/index.ts";
 import { clusterFamilies } from "../config/addresses.ts";
 import { resolveConfig, type RuntimeName } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -112,7 +112,10 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
     for (const family of clusterFamilies(config)) new NftPolicyTable({ family, dnsAddress: undefined }).destroy();
   }
   const dataplanes = await createDataplanes({ world, mode: "auto", clusterCidr: podCidr, serviceCidr });
-  for (const dataplane of dataplanes) await dataplane.destroy();
+  for (const dataplane of dataplanes) {
+    await dataplane.destroy();
+    if (dataplane.name === "nftables") new NftPacketCounters(dataplane.family).replace(new Map());
+  }
 }
 
 async function destroyContainers(runtime: RuntimeName, paths: DataPaths): Promise<void> {

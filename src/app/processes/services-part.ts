@@ -1,12 +1,18 @@
 /** The process of the Service proxy and of DNS. */
 import { createInformerSet, resourceReferences } from "../../api/client/index.ts";
+import { serviceTraffic } from "../../api/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import type { KeepRunning, Running, World } from "../../lib/base/index.ts";
 import { neighbourDeviceFor, openNeighbourDevice } from "../../node/announcer/edge/index.ts";
 import { startAnnouncer } from "../../node/announcer/index.ts";
 import { createDns } from "../../node/dns/edge/index.ts";
-import { createDataplanes, HealthCheckPorts, raiseConntrackSettings } from "../../node/proxy/edge/index.ts";
-import { createProxy } from "../../node/proxy/index.ts";
+import {
+  createDataplanes,
+  HealthCheckPorts,
+  NftPacketCounters,
+  raiseConntrackSettings,
+} from "../../node/proxy/edge/index.ts";
+import { ConnectionMeter, createProxy, TrafficReporter } from "../../node/proxy/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
 import { RunningParts } from "../running-parts.ts";
@@ -68,6 +74,10 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
     name = dataplanes[0]!.name;
     const services = informers.informer(resourceReferences.services);
     const nodes = informers.informer(resourceReferences.nodes);
+    const reporter = new TrafficReporter({ world, client, name: `${config.nodeName}/proxy` });
+    const meters = new Map(
+      dataplanes.map(({ family }) => [family, new ConnectionMeter(world, new NftPacketCounters(family), reporter)]),
+    );
     const proxy = createProxy({
       world,
       services,
@@ -78,6 +88,7 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
       servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
       healthChecks: new HealthCheckPorts(world.log),
       reserved: { nodes, ports: clusterPorts(config) },
+      measured: { traffic: informers.informer(serviceTraffic), meters },
     });
     proxy.start();
     await proxy.synced;
@@ -92,6 +103,7 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
       async stop() {
         announcer.stop();
         await proxy.stop();
+        for (const each of [...meters.values(), reporter]) each.stop();
         informers.stop();
       },
     };

@@ -389,6 +389,21 @@ export class NftSocket implements Disposable {
     });
   }
 
+  /** The packets of each rule with a counter, in the order of the rules. Empty when the table does not exist. */
+  counters(table: string): { readonly chain: string; readonly packets: number }[] {
+    const messages = this.#unlessAbsent(() =>
+      this.#dump(`rules of ${table}`, NFT_MSG.getRule, (writer) => writer.attributeString(1, table)),
+    );
+    const nothing = new Uint8Array(0);
+    return (messages ?? []).flatMap((message) => {
+      const rule = decodeAttributes(message.body.subarray(4));
+      const expressions = decodeList(rule.get(4) ?? nothing).map((each) => decodeAttributes(each));
+      const counter = expressions.find((each) => decodeString(each.get(1) ?? nothing) === "counter");
+      const packets = decodeAttributes(counter?.get(2) ?? nothing).get(2);
+      return packets ? [{ chain: decodeString(rule.get(2) ?? nothing), packets: Number(decodeU64be(packets)) }] : [];
+    });
+  }
+
   /** Empty when the set does not exist. Verdicts are left out of `data`. */
   elements(table: string, set: string): { readonly key: Uint8Array; readonly data?: Uint8Array }[] {
     const messages = this.#unlessAbsent(() =>

@@ -1,3 +1,4 @@
+export { ConnectionMeter } from "./connection-meter.ts";
 export type { Dataplane } from "./dataplane.ts";
 export { type Backend, endpointsOfPort, portOf } from "./plan.ts";
 export { createProxy, serviceOf } from "./proxy.ts";

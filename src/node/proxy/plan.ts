@@ -67,6 +67,8 @@ export interface PlanOptions {
    * Default: none.
    */
   readonly ownAddresses?: readonly string[];
+  /** An autoscaler starts a pod for the first client. Without endpoints, packets are dropped, so clients repeat them. */
+  readonly holdsConnections?: boolean;
 }
 
 export const serviceNameLabel = "kubernetes.io/service-name";
@@ -305,13 +307,13 @@ function toCandidate(endpoint: Endpoint, port: number, nodeName: string): Candid
 
 function chooseTarget(candidates: readonly Candidate[], policy: string, place: Place): Target {
   const everywhere = usable(candidates);
-  if (everywhere.length === 0) return { type: "reject" };
+  if (everywhere.length === 0) return { type: place.holdsConnections ? "drop" : "reject" };
   if (policy !== "Local") return { type: "endpoints", endpoints: closest(candidates, place) ?? everywhere };
   const here = usable(candidates.filter((each) => each.local));
   return here.length === 0 ? { type: "drop" } : { type: "endpoints", endpoints: here };
 }
 
-type Place = Pick<PlanOptions, "nodeName" | "zone">;
+type Place = Pick<PlanOptions, "nodeName" | "zone" | "holdsConnections">;
 
 /**
  * The ready endpoints that are meant for this node or its zone. Undefined if there are none, or if an endpoint has no hint:

@@ -8,9 +8,10 @@
  */
 import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
 import type { Node, Service } from "../../api/types/core.v1.ts";
-import { keyOf } from "../../api/index.ts";
-import { ApplyLoop, canonicalIp, equalJson, type Logger, type World } from "../../lib/base/index.ts";
+import { keyOf, type ServiceTraffic } from "../../api/index.ts";
+import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "../../lib/base/index.ts";
 import type { Informer, InformerChange } from "../../api/client/index.ts";
+import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
 import { planService, serviceNameLabel } from "./plan.ts";
@@ -34,6 +35,11 @@ export interface ProxyOptions {
   readonly reserved?: { readonly nodes: Informer<Node>; readonly ports: readonly number[] };
   /** Absent: load balancers do not learn which nodes have endpoints. */
   readonly healthChecks?: HealthCheckServer;
+  /** Absent: connections are neither counted nor held for autoscalers. The rules do not wait for this informer. */
+  readonly measured?: {
+    readonly traffic: Informer<ServiceTraffic>;
+    readonly meters: ReadonlyMap<IpFamily, ConnectionMeter>;
+  };
 }
 
 export interface Proxy {
@@ -103,7 +109,7 @@ class ServiceProxy implements Proxy {
   start(): void {
     if (this.#isStarted || this.#isStopped) return;
     this.#isStarted = true;
-    const { services, endpointSlices, dataplanes, reserved } = this.#options;
+    const { services, endpointSlices, dataplanes, reserved, measured } = this.#options;
     for (const { description, family } of dataplanes) this.#log.info(description, { family });
     endpointSlices.addIndex(serviceIndex, (slice) => (isForDnsOnly(slice) ? [] : serviceOf(slice)));
     this.#unsubscribe = [
@@ -111,6 +117,7 @@ class ServiceProxy implements Proxy {
       endpointSlices.subscribe((change) => this.#onSlice(change)),
     ];
     if (reserved) this.#unsubscribe.push(reserved.nodes.subscribe((change) => this.#onNode(change)));
+    if (measured) this.#unsubscribe.push(measured.traffic.subscribe((change) => this.#onTraffic(change)));
     void Promise.all([services.synced, endpointSlices.synced, reserved?.nodes.synced]).then(() => this.#schedule());
   }
 
@@ -148,6 +155,11 @@ class ServiceProxy implements Proxy {
   #onSlice(change: InformerChange<EndpointSlice>): void {
     this.#markDirty(serviceOf(change.object));
     if (change.type === "updated") this.#markDirty(serviceOf(change.old));
+  }
+
+  #onTraffic(change: InformerChange<ServiceTraffic>): void {
+    if (change.type === "updated" && change.old.spec.holdRequests === change.object.spec.holdRequests) return;
+    this.#markDirty([keyOf(change.object)]);
   }
 
   #onNode(change: InformerChange<Node>): void {
@@ -191,7 +203,7 @@ class ServiceProxy implements Proxy {
   }
 
   #planDirty(): void {
-    const { services, endpointSlices, nodeName, reserved, healthChecks } = this.#options;
+    const { services, endpointSlices, nodeName, reserved, healthChecks, measured } = this.#options;
     const isReserved = (address: string, port: number): boolean =>
       reserved !== undefined && reserved.ports.includes(port) && this.#nodeAddresses.has(address);
     const node = reserved?.nodes.get(nodeName);
@@ -201,8 +213,12 @@ class ServiceProxy implements Proxy {
     for (const key of this.#dirty) {
       const service = services.get(key);
       const slices = endpointSlices.byIndex(serviceIndex, key);
+      const traffic = measured?.traffic.get(key);
+      const holdsConnections = traffic?.spec.holdRequests === true;
       for (const [{ family }, table] of this.#tables) {
-        table.set(key, service === undefined ? [] : planService(service, slices, { ...options, family }));
+        const frontends = service ? planService(service, slices, { ...options, family, holdsConnections }) : [];
+        table.set(key, frontends);
+        measured?.meters.get(family)?.set(key, traffic ? frontends : []);
       }
       healthChecks?.set(key, service && healthCheckOf(service, slices, nodeName));
     }

@@ -4,7 +4,7 @@ import { formatTime, isConditionTrue, keyOf, semanticallyEqual, serviceTraffic }
 import type { HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus } from "../../../api/types/autoscaling.v2.ts";
 import { equalJson } from "../../../lib/base/index.ts";
 import { type ControllerContext, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
-import { byMeasuredService, indexAutoscalers, TrafficLog } from "../service-traffic/index.ts";
+import { byMeasuredService, indexAutoscalers, measuredServices, TrafficLog } from "../service-traffic/index.ts";
 import { indexPods } from "../shared/pods.ts";
 import { type History, remember } from "./behavior.ts";
 import { readMetric } from "./metrics.ts";
@@ -25,6 +25,7 @@ const { horizontalPodAutoscalers: resource } = resourceReferences;
 
 /** As upstream's `--horizontal-pod-autoscaler-sync-period`. Reports of the proxies wake an autoscaler earlier. */
 const periodMs = 15_000;
+const trafficWaitMs = 500;
 
 export const horizontalPodAutoscalerController: ControllerDescriptor = {
   name: "horizontal-pod-autoscaler",
@@ -43,6 +44,7 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
     const pods = indexPods(informers.informer(resourceReferences.pods));
     const reports = informers.informer(serviceTraffic);
     const traffic = new TrafficLog(reports, world.clock);
+    const waited = new WeakSet<HorizontalPodAutoscaler>();
     const scaler = new Scaler({ ...context, traffic, selected: new SelectedPods(pods) });
     return {
       watches: [
@@ -59,6 +61,12 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
       async reconcile(key) {
         const known = autoscalers.get(key);
         if (known === undefined) return scaler.forget(key);
+        // The ServiceTraffic of a new autoscaler follows at once, and wakes the key. Until then its metric would fail.
+        const isAwaited = measuredServices(known).some((service) => reports.get(service) === undefined);
+        if (isAwaited && !waited.has(known)) {
+          waited.add(known);
+          return { requeueAfterMs: trafficWaitMs };
+        }
         await scaler.run(key, known);
         return { requeueAfterMs: periodMs };
       },

@@ -1,3 +1,3 @@
 export { GuardedDeployments } from "./guarded-deployments.ts";
-export { byMeasuredService, indexAutoscalers, measuredService } from "./measured-services.ts";
+export { byMeasuredService, indexAutoscalers, measuredService, measuredServices } from "./measured-services.ts";
 export { TrafficLog } from "./traffic-log.ts";

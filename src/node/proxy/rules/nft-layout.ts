@@ -349,9 +349,10 @@ function addPostrouting(batch: NftBatch, layout: Layout): void {
 }
 
 /** Looks the packet's destination up, first as an address and then as a node port. */
-function addLookups(
+/** Rules that look the packet's frontend up in a map of verdicts: by its address, and as a node port. */
+export function addLookups(
   batch: NftBatch,
-  layout: Layout,
+  layout: Pick<Layout, "table" | "family">,
   chain: string,
   options: { readonly set: SetName; readonly when?: readonly Expression[] },
 ): void {
@@ -439,7 +440,7 @@ function endpointChain(
   };
 }
 
-function serviceKey(family: IpFamily, { address, protocol, port }: Frontend): Uint8Array {
+export function serviceKey(family: IpFamily, { address, protocol, port }: Frontend): Uint8Array {
   const rest = Uint8Array.of(protocolNumbers[protocol], 0, 0, 0, port >> 8, port & 255, 0, 0);
   return join(ipBytes(address || anyAddress[family]), rest);
 }

@@ -1,0 +1,83 @@
+/** Pods and nodes that follow the requests, on the compiled binary. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { eventually } from "../support/eventually.ts";
+import { agentPath, Cluster, obstacle, run } from "./harness.ts";
+import { buildSelf } from "./images.ts";
+
+const noIp = Bun.which("ip") ? undefined : "local nodes need the program ip (iproute2)";
+if (noIp) console.log(`skipped: ${noIp}`);
+
+describe.skipIf(obstacle !== undefined)("autoscaling", () => {
+  let cluster: Cluster;
+  const get = (what: string, path: string) => cluster.must(["get", ...what.split(" "), "-o", `jsonpath={${path}}`]);
+  const agent = async (...words: readonly string[]) =>
+    (await run([agentPath, ...words, "--kubeconfig", cluster.kubeconfig])).stdout;
+  const isIdle = () =>
+    eventually("no pods", async () => (await get("pods", ".items[*].metadata.name")) === "", 90_000, 200);
+  const ask = async (address: string) => {
+    const headers = { host: "busy.example.com", connection: "close" };
+    return (await fetch(`http://${address}/`, { headers, keepalive: false })).status;
+  };
+
+  beforeAll(async () => {
+    cluster = new Cluster([], { bind: "0.0.0.0" });
+    await cluster.start();
+    await buildSelf(cluster);
+    // The first test needs no pool.
+    const example = (await Bun.file("examples/autoscaled.yaml").text()).replace(/ +nodeSelector:.*\n/, "");
+    const manifests = example.replace("stabilizationWindowSeconds: 10", "stabilizationWindowSeconds: 0");
+    await eventually("NodePools are served", () => cluster.must(["apply", "-f", "-"], { stdin: manifests }));
+  }, 120_000);
+
+  afterAll(async () => {
+    await cluster?.[Symbol.asyncDispose]();
+  }, 120_000);
+
+  test("without pods, a request to the Ingress and a connection to the Service each wait for the first one", async () => {
+    await eventually(
+      "requests are held",
+      async () => (await get("servicetraffic/busy", ".spec.holdRequests")) === "true",
+    );
+    await eventually("the proxy listens", () => fetch("http://127.0.0.1/"));
+    for (const address of ["127.0.0.1", await get("service/busy", ".spec.clusterIP")]) {
+      await isIdle();
+      expect([address, await ask(address)]).toEqual([address, 200]);
+    }
+    expect(await agent("top")).toMatch(/^NAME +CPU +MEMORY\n\S+ +\d+m +\d+Mi\n$/);
+    expect(
+      await cluster.must([
+        "get",
+        "--raw",
+        `/api/v1/nodes/${await get("nodes", ".items[0].metadata.name")}/proxy/stats/history`,
+      ]),
+    ).toContain("pods");
+  }, 240_000);
+
+  test.skipIf(noIp !== undefined)(
+    "a request waits for a new node, which leaves nothing behind when it is idle",
+    async () => {
+      await isIdle();
+      const patch = { spec: { template: { spec: { nodeSelector: { "kubun.dev/node-pool": "local" } } } } };
+      await cluster.must(["patch", "deployment/busy", "-p", JSON.stringify(patch)]);
+      const answer = ask("127.0.0.1");
+      const name = await eventually(
+        "a machine",
+        async () => (await get("nodepool/local", ".status.machines[0].name")) || undefined,
+      );
+      expect(await agent("plan", "--scale")).toContain(name);
+      expect(await answer).toBe(200);
+      await eventually(
+        "no machine",
+        async () => (await get("nodepool/local", ".status.machines[*].name")) === "",
+        120_000,
+        200,
+      );
+      expect(await get("nodes", ".items[*].metadata.name")).not.toContain(name);
+      expect(
+        [`/run/netns/kubun-${name}`, `${cluster.dataDirectory}/providers/local/${name}`].filter(existsSync),
+      ).toEqual([]);
+    },
+    300_000,
+  );
+});
