@@ -13,8 +13,22 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
   const get = (what: string, path: string) => cluster.must(["get", ...what.split(" "), "-o", `jsonpath={${path}}`]);
   const agent = async (...words: readonly string[]) =>
     (await run([agentPath, ...words, "--kubeconfig", cluster.kubeconfig])).stdout;
-  const isIdle = () =>
-    eventually("no pods", async () => (await get("pods", ".items[*].metadata.name")) === "", 90_000, 200);
+  const keepPodsFor = (stabilizationWindowSeconds: number) => {
+    const patch = { spec: { behavior: { scaleDown: { stabilizationWindowSeconds } } } };
+    return cluster.must(["patch", "hpa/busy", "-p", JSON.stringify(patch)]);
+  };
+  /** Afterwards a new pod stays, however long its client waits between two packets. */
+  async function becomeIdle(): Promise<void> {
+    await keepPodsFor(0);
+    const isZero = async () => (await get("deployment/busy", ".spec.replicas")) === "0";
+    await eventually(
+      "no pods",
+      async () => (await isZero()) && (await get("pods", ".items[*].metadata.name")) === "",
+      90_000,
+      200,
+    );
+    await keepPodsFor(300);
+  }
   const ask = async (address: string) => {
     const headers = { host: "busy.example.com", connection: "close" };
     return (await fetch(`http://${address}/`, { headers, keepalive: false })).status;
@@ -26,8 +40,7 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
     await buildSelf(cluster);
     // The first test needs no pool.
     const example = (await Bun.file("examples/autoscaled.yaml").text()).replace(/ +nodeSelector:.*\n/, "");
-    const manifests = example.replace("stabilizationWindowSeconds: 10", "stabilizationWindowSeconds: 0");
-    await eventually("NodePools are served", () => cluster.must(["apply", "-f", "-"], { stdin: manifests }));
+    await eventually("NodePools are served", () => cluster.must(["apply", "-f", "-"], { stdin: example }));
   }, 120_000);
 
   afterAll(async () => {
@@ -41,7 +54,7 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
     );
     await eventually("the proxy listens", () => fetch("http://127.0.0.1/"));
     for (const address of ["127.0.0.1", await get("service/busy", ".spec.clusterIP")]) {
-      await isIdle();
+      await becomeIdle();
       expect([address, await ask(address)]).toEqual([address, 200]);
     }
     expect(await agent("top")).toMatch(/^NAME +CPU +MEMORY\n\S+ +\d+m +\d+Mi\n$/);
@@ -57,7 +70,7 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
   test.skipIf(noIp !== undefined)(
     "a request waits for a new node, which leaves nothing behind when it is idle",
     async () => {
-      await isIdle();
+      await becomeIdle();
       const patch = { spec: { template: { spec: { nodeSelector: { "kubun.dev/node-pool": "local" } } } } };
       await cluster.must(["patch", "deployment/busy", "-p", JSON.stringify(patch)]);
       const answer = ask("127.0.0.1");
@@ -67,6 +80,7 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
       );
       expect(await agent("plan", "--scale")).toContain(name);
       expect(await answer).toBe(200);
+      await becomeIdle();
       await eventually(
         "no machine",
         async () => (await get("nodepool/local", ".status.machines[*].name")) === "",
