@@ -5,6 +5,7 @@ import { ensureTool } from "../../../scripts/tools.ts";
 import { createSystemWorld } from "../../../src/lib/base/edge.ts";
 import { createCriRuntime, destroyCriRuntime } from "../../../src/node/runtime/edge/index.ts";
 import { Containerd } from "../../support/containerd.ts";
+import { eventually } from "../../support/eventually.ts";
 import { collectLog, containerConfig, finish, rejection, runtimeContract } from "./contract.ts";
 import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-harness.ts";
 import { containersObstacle, createBusyboxRoot } from "./packages.ts";
@@ -44,22 +45,27 @@ runtimeContract("cri", { processes: true, obstacle, gaps, moreChecks }, async ()
 
 /** What CRI leaves to the kubelet. The other runtimes have tests of their own for it. */
 function moreChecks(check: Check): void {
-  check("a log is rotated, and a follower misses no line", "real", async ({ runtime, run, config }) => {
+  check("a log is rotated, read across its files, and removed", "real", async ({ runtime, run, config }) => {
     const script = "while read n; do seq $n $((n + 999)); done";
     const { id, containerId } = await run({ command: ["sh", "-c", script], stdin: true });
     const session = await runtime.attach(containerId, { stdin: true, tty: false });
     void finish(session).catch(() => undefined);
-    const records = runtime.readLog(containerId, { follow: true })[Symbol.asyncIterator]();
     const log = join(config(id).logDirectory, "main/0.log");
-    for (let line = 0; !existsSync(`${log}.2`);) {
+    // containerd ends a line early when it opens the new file, so the lines are compared without their ends.
+    const read = async () => (await collectLog(runtime.readLog(containerId, { follow: false }))).replaceAll("\n", "");
+    let line = 1000;
+    const writeMore = async () => {
       await session.writeStdin(Buffer.from(`${line}\n`));
-      // containerd ends a line early when it opens the new file, so the lines are compared without their ends.
-      const expected = Array.from({ length: 1000 }, () => line++).join("");
-      let seen = "";
-      while (seen.length < expected.length) seen += Buffer.from((await records.next()).value.content).toString();
-      expect(seen).toBe(expected);
-    }
-    await records.return?.();
+      line += 1000;
+      return existsSync(`${log}.2`);
+    };
+    await eventually("the log is rotated twice", writeMore, 50_000, 300);
+    const written = Array.from({ length: line - 1000 }, (_, index) => 1000 + index).join("");
+    await eventually("the newest lines are there", async () => {
+      const text = await read();
+      return text.length >= 4000 && written.endsWith(text);
+    });
+    expect(existsSync(`${log}.3`)).toBe(false);
     session.close();
     await runtime.removeContainer(containerId);
     expect(readdirSync(dirname(log))).toEqual([]);

@@ -311,7 +311,9 @@ class CriRuntime implements Runtime {
 
   /** containerd up to 2.1 knows only the stop signal of the image. Resolves with true after the exit or the grace period. */
   async #sendOwnStopSignal({ status, ignoredStopSignal }: ContainerRecord, graceSeconds: number): Promise<boolean> {
-    if (ignoredStopSignal === undefined) return false;
+    // With another handler, the process may be that of a virtual machine.
+    const handler = this.#state.sandboxes.get(status.sandboxId)?.config.runtimeHandler;
+    if (ignoredStopSignal === undefined || handler) return false;
     // The id of a process that has ended may be that of another one.
     await this.#state.refresh();
     const { pid = 0 } = this.#state.containers.get(status.id) ?? {};
