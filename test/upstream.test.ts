@@ -52,7 +52,7 @@ const newGates: Notes = {
   NFTablesNetlink: internal,
   NativeHistograms: "missing: metrics have classic histograms",
   NodeControllerLeaseCircuitBreaker: internal,
-  PersistentVolumeClaimUnusedSinceTime: "missing: claims have no condition Unused",
+  PersistentVolumeClaimUnusedSinceTime: "done: docs/storage.md",
   PodCertificateRequest: "done: docs/pod-certificates.md",
   PodLevelResourcesFixDefaulting: "part of pod-level resources",
   PodLevelResourcesFixKubeletQOSClass: "part of pod-level resources",
@@ -61,7 +61,7 @@ const newGates: Notes = {
   StaleControllerConsistencyHPA: internal,
   StorageCapacityScoring: "missing: free storage does not change the score of a node",
   StorageVersionMigrator: "done: docs/custom-resources.md",
-  VolumeLimitScaling: "missing: preventPodSchedulingIfMissing is stored and has no effect",
+  VolumeLimitScaling: "done: docs/storage.md",
   WatchListCompression: "missing: watches are never compressed",
   WebhookRoundTripLoadBalancing: internal,
 };

@@ -117,12 +117,15 @@ describe.skipIf(obstacle !== undefined)("volumes", () => {
     const device = (await run(["losetup", "--find", "--show", image])).stdout.trim();
     ends.push(() => run(["losetup", "--detach", device]));
     symlinkSync(device, join(disks, "raw"));
+    const volumeDevices = [{ name: "v", devicePath: "/dev/disk" }];
     await apply(
       ...disk("raw", "Block"),
-      pod("raw", of("raw"), { volumeDevices: [{ name: "v", devicePath: "/dev/disk" }] }),
+      pod("raw", of("raw"), { volumeDevices }),
+      pod("reader", { persistentVolumeClaim: { claimName: "raw", readOnly: true } }, { volumeDevices }),
     );
-    await ready("raw");
+    await ready("raw", "reader");
     await shell("raw", "echo blocks | dd of=/dev/disk conv=fsync");
+    expect(await shell("reader", "echo damage > /dev/disk; head -c 6 /dev/disk")).toBe("blocks");
     expect(readFileSync(image, "utf8").slice(0, 6)).toBe("blocks");
   });
 

@@ -40,6 +40,7 @@ export {
   ephemeralClaims,
   volumeProtection,
 } from "./persistentvolume/protection.ts";
+export { unusedClaims } from "./persistentvolume/unused.ts";
 export { podGarbageCollector } from "./pod-gc/controller.ts";
 export { disruptionController } from "./poddisruptionbudget/controller.ts";
 export { replicaSetController, replicationController } from "./replicaset/controller.ts";

@@ -83,6 +83,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       },
       shareMounts: async () => undefined,
       mountNfs: async (share, target) => void mounts.set(target, share),
+      checkServer: async () => undefined,
       remoteUsage: async () => testUsage.disk,
       async prepareLocal(path) {
         const isNew = !directories.has(path);

@@ -268,6 +268,8 @@ export interface ImageMount {
 export interface DeviceMapping {
   readonly hostPath: string;
   readonly containerPath: string;
+  /** Holds also for root of a container without privileges. */
+  readonly readOnly?: boolean;
   /** Permission bits. Absent: every user of the container may use the device. */
   readonly mode?: number;
   /** Absent: the container's user. */

@@ -199,3 +199,21 @@ test("a pod is scheduled again when the provisioner refuses its node, or puts th
   });
   expect(await cluster.until(() => cluster.pods.get("default/user")?.spec?.nodeName, cluster.pods, claims)).toBe(other);
 });
+
+test("a pod waits for a node that has the driver, if the driver asks for that", async () => {
+  await using cluster = await startCluster({ controllers: true, scheduler: true });
+  const { client } = cluster;
+  await client.create(resourceReferences.csiDrivers, {
+    metadata: { name: driverName },
+    spec: { preventPodSchedulingIfMissing: true },
+  });
+  for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
+  await bind(cluster);
+  await client.create(pods, newPod("user", { volumes }));
+  await hasEvent(cluster, "CSI driver is not installed on the node");
+  await client.create(resourceReferences.csiNodes, {
+    metadata: { name: "n2" },
+    spec: { drivers: [{ name: driverName, nodeID: "2" }] },
+  });
+  expect(await cluster.until(() => cluster.pods.get("default/user")?.spec?.nodeName)).toBe("n2");
+});

@@ -41,9 +41,12 @@ test("a claim gets a volume, is protected while a pod uses it, and then releases
   await until("Bound", "Bound");
   expect(claims.get("default/data")!.status!.capacity).toEqual({ storage: "1Gi" });
 
+  const isUnused = () => claims.get("default/data")?.status?.conditions?.find(({ type }) => type === "Unused")?.status;
+  await cluster.until(() => isUnused() === "True", claims);
+
   const volume = { name: "v", persistentVolumeClaim: { claimName: "data" } };
   await client.create(pods, newPod("user", { nodeName: "n1", volumes: [volume] }));
-  await cluster.until(() => cluster.pods.get("default/user"));
+  await cluster.until(() => isUnused() === "False", claims);
   await client.delete(persistentVolumeClaims, { name: "data", namespace: "default" });
   await cluster.until(() => claims.get("default/data")?.metadata.deletionTimestamp, claims);
   expect(phases()).toEqual(["Bound", "Bound"]);

@@ -4,7 +4,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 import type { StorageLister } from "../storage/claims.ts";
 import type { Plugin } from "./plugin.ts";
 
-/** Limits of nodes for the volumes of a CSI driver. */
+/** Limits of nodes for the volumes of a CSI driver. A driver can also keep pods from nodes that lack it (KEP-5030). */
 export const nodeVolumeLimits: Plugin = {
   name: "NodeVolumeLimits",
   events: ["nodeAdded", "assignedPodDeleted", "storage"],
@@ -14,8 +14,13 @@ export const nodeVolumeLimits: Plugin = {
     if (wanted.size === 0) return undefined;
     const drivers = [...new Set([...wanted.values()].map((each) => each.driver))];
     const least = Math.min(...drivers.map(storage.attachableMin));
-    if (least === Number.POSITIVE_INFINITY) return undefined;
+    const needed = drivers.filter((name) => storage.csiDriver(name)?.spec.preventPodSchedulingIfMissing);
+    if (least === Number.POSITIVE_INFINITY && needed.length === 0) return undefined;
     return (node) => {
+      const missing = needed.find(
+        (name) => !storage.csiNode(node.name)?.spec.drivers?.some((each) => each.name === name),
+      );
+      if (missing) return { reasons: [`${missing} CSI driver is not installed on the node`], isResolvable: true };
       // Volumes are at most as many as claims. For most nodes this is enough to know.
       if (node.claimCount + wanted.size <= least) return undefined;
       const csiNode = storage.csiNode(node.name);

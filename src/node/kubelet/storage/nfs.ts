@@ -13,8 +13,7 @@ export function createNfsVolumes(host: KubeletHost, podDirectory: (podUid: strin
     const options = [...(persistent?.spec?.mountOptions ?? []), ...(readOnly ? ["ro"] : [])];
     await host.storage.makeMountPoint(path);
     await host.storage.mountNfs({ server: source.server, path: source.path, options }, path, signal);
-    const usage = () => host.storage.remoteUsage(path);
-    return { path, readOnly, takesGroup: false, usage, check: async () => void (await usage()) };
+    return { path, readOnly, takesGroup: false, usage: () => host.storage.remoteUsage(path) };
   }
 
   return {

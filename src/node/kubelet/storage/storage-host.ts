@@ -18,6 +18,8 @@ export interface StorageHost {
   mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
   /** Rejects when the file system does not answer in time. */
   remoteUsage(path: string): Promise<FileSystemUsage>;
+  /** Rejects if `path` lies on a file system with a server, and that does not answer in time. */
+  checkServer(path: string): Promise<void>;
   /** Creates the directory of a local volume if it is missing, and sets its limit. */
   prepareLocal(path: string, sizeBytes: number): Promise<LocalState>;
   /** `to` appears when the copy is complete and on disk. `sizeBytes` 0: no limit. Nothing else may write to `to`. */

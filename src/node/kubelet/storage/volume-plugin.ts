@@ -30,8 +30,6 @@ export interface ReadyVolume {
   /** The kubelet gives the files to the pod's `fsGroup`. */
   readonly takesGroup: boolean;
   readonly refreshAtMs?: number;
-  /** Rejects unless the volume answers now. For volumes whose server can hang. */
-  check?(): Promise<void>;
   /** Undefined: the volume does not tell. */
   usage(): Promise<FileSystemUsage | undefined>;
   /** The node's part of an expansion to the capacity of `volume`. Idempotent. */

@@ -32,7 +32,7 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     const root = directoryOf(volume);
     const ready = storage.get(pod, volume.name!);
     // The kubelet and the runtime are about to look into the volume, and must not wait for a server that is down.
-    await ready?.check?.().catch((error: unknown) => {
+    await (ready && host.storage.checkServer(root))?.catch((error: unknown) => {
       throw new ContainerConfigError(`volume "${volume.name}" is not usable: ${errorMessage(error)}`, { cause: error });
     });
     if (mount.mountPropagation === "Bidirectional") await host.storage.shareMounts(root);

@@ -114,10 +114,10 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     mountsOf: (pod, container, env, features) =>
       mountsOf({ host, pod, container, env, features, storage, directoryOf: (volume) => directoryOf(pod, volume) }),
     devicesOf: (pod, { volumeDevices = [] }) =>
-      volumeDevices.map(({ name, devicePath }) => ({
-        hostPath: storage.get(pod, name)!.path,
-        containerPath: devicePath,
-      })),
+      volumeDevices.map(({ name, devicePath }) => {
+        const { path, readOnly } = storage.get(pod, name)!;
+        return { hostPath: path, containerPath: devicePath, readOnly };
+      }),
   };
 }
 

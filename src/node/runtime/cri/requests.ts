@@ -75,7 +75,11 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
     workingDir: config.workingDirectory,
     envs: config.env.map((variable) => ({ key: variable.name, value: variable.value })),
     mounts: [...mounts, ...imageMounts],
-    devices: config.devices?.map(({ containerPath, hostPath }) => ({ containerPath, hostPath, permissions: "rwm" })),
+    devices: config.devices?.map(({ containerPath, hostPath, readOnly }) => ({
+      containerPath,
+      hostPath,
+      permissions: readOnly ? "rm" : "rwm",
+    })),
     labels: entriesOf({ ...config.labels, [keys.owner]: context.owner }),
     annotations: entriesOf({
       ...config.annotations,

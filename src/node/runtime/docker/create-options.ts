@@ -109,8 +109,8 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
       [labels.annotations]: JSON.stringify(config.annotations),
     },
     HostConfig: {
-      Devices: (config.devices ?? []).map(({ hostPath, containerPath }) => {
-        return { PathOnHost: hostPath, PathInContainer: containerPath, CgroupPermissions: "rwm" };
+      Devices: (config.devices ?? []).map(({ hostPath, containerPath, readOnly }) => {
+        return { PathOnHost: hostPath, PathInContainer: containerPath, CgroupPermissions: readOnly ? "rm" : "rwm" };
       }),
       NetworkMode: joined,
       IpcMode: joined,

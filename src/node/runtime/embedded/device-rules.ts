@@ -30,11 +30,11 @@ export function deviceRules(devices: readonly DeviceNode[]): readonly DeviceRule
   return [...everyNode, ...terminals, ...devices.map(ruleOf)];
 }
 
-function ruleOf({ mode, device }: DeviceNode): DeviceRule {
+function ruleOf({ mode, device, readOnly }: DeviceNode): DeviceRule {
   // The encoding of dev_t in system calls.
   const major = (device >>> 8) & 0xfff;
   const minor = (device & 0xff) | ((device >>> 12) & 0xfff00);
-  return { type: (mode & S_IFMT) === S_IFBLK ? "b" : "c", major, minor, access: "rwm" };
+  return { type: (mode & S_IFMT) === S_IFBLK ? "b" : "c", major, minor, access: readOnly ? "rm" : "rwm" };
 }
 
 /** A line of `devices.allow`. */

@@ -77,6 +77,7 @@ export interface DeviceNode {
   readonly hostPath?: string;
   readonly mode: number;
   readonly device: number;
+  readonly readOnly?: boolean;
   /** Absent: those of root. */
   readonly owner?: { readonly uid: number; readonly gid: number };
 }

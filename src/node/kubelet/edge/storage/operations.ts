@@ -1,4 +1,5 @@
 /** `agent volume <operation> <parameters as JSON>`: makes one call that may block, and prints the outcome as JSON. */
+import { statfs } from "node:fs/promises";
 import { errorMessage } from "../../../../lib/base/index.ts";
 import { processControl, unmountTree } from "../../../../lib/linux/edge/index.ts";
 import { PR, signals } from "../../../../lib/linux/index.ts";
@@ -10,6 +11,12 @@ export const operations = {
   mountNfs,
   unmount: unmountTree,
   usage: readFileSystem,
+  /** An error is an answer, too. */
+  touch: (path: string) =>
+    statfs(path).then(
+      () => undefined,
+      () => undefined,
+    ),
   prepareLocal,
   copyLocal,
   removeLocal,

@@ -147,7 +147,7 @@ describe.skipIf(!isRoot)("mount points", () => {
           type: "fuse",
           data: `fd=${device},rootmode=40000,user_id=0,group_id=0`,
         });
-        const usage = apart.remoteUsage(path).catch(() => "failed");
+        const usage = apart.checkServer(path).catch(() => "failed");
         await apart.makeMountPoint(path);
         await apart.mountNfs({ server: "192.0.2.9", path: "/", options: [] }, path, signal);
         expect(Bun.peek.status(usage)).toBe("pending");

@@ -1,7 +1,7 @@
 /** StorageHost on Linux. Each call that a file system can hold up is made by `agent volume`, one process for each call. */
 import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
-import { mountPointsBelow, shareMountOf } from "../../../../lib/linux/edge/index.ts";
+import { mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "../../../../lib/linux/edge/index.ts";
 import type { StorageHost } from "../../storage/storage-host.ts";
 import type { Operations, Outcome } from "./operations.ts";
 
@@ -46,6 +46,10 @@ export function createStorageHost(agentCommand?: readonly string[]): StorageHost
       if (!(await isMounted(target))) await run("mountNfs", [share, target], { timeoutMs: mountTimeoutMs, signal });
     },
     remoteUsage: (path) => run("usage", [path], { timeoutMs: answerTimeoutMs }),
+    async checkServer(path) {
+      if ((await pathsOnRemoteFileSystems([path])).length > 0)
+        await run("touch", [path], { timeoutMs: answerTimeoutMs });
+    },
     prepareLocal: (path, sizeBytes) => run("prepareLocal", [path, sizeBytes]),
     copyLocal: (copy, signal) => run("copyLocal", [copy], { signal }),
     removeLocal: (path) => run("removeLocal", [path]),

@@ -24,11 +24,11 @@ export function hostDevices(): readonly DeviceNode[] {
 }
 
 export function givenDevice(
-  { hostPath, containerPath, mode = 0o666, uid, gid }: DeviceMapping,
+  { hostPath, containerPath, readOnly = false, mode = 0o666, uid, gid }: DeviceMapping,
   user: { readonly uid: number; readonly gid: number },
 ): DeviceNode {
   const { mode: type, rdev } = statSync(hostPath);
   if (rdev === 0) throw new RuntimeError("StartFailed", `${hostPath} is no device`);
   const owner = { uid: uid ?? user.uid, gid: gid ?? user.gid };
-  return { path: containerPath, hostPath, mode: (type & constants.S_IFMT) | mode, device: rdev, owner };
+  return { path: containerPath, hostPath, mode: (type & constants.S_IFMT) | mode, device: rdev, owner, readOnly };
 }

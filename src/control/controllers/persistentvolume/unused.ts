@@ -1,0 +1,47 @@
+/** The condition `Unused` of claims, whose time tells administrators which volumes are forgotten (KEP-5541). */
+import { findCondition, formatTime, setCondition } from "../../../api/index.ts";
+import { resourceReferences } from "../../../api/client/index.ts";
+import { defineController, watch } from "../controller.ts";
+import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
+import { writeStatus } from "../shared/writes.ts";
+
+const { persistentVolumeClaims: claimResource, pods: podResource } = resourceReferences;
+
+const unused = {
+  type: "Unused",
+  status: "True",
+  reason: "NoPodsUsingPVC",
+  message: "No pods are currently referencing this PVC",
+};
+const used = {
+  type: "Unused",
+  status: "False",
+  reason: "PodUsingPVC",
+  message: "A pod is currently referencing this PVC",
+};
+
+export const unusedClaims = defineController({
+  name: "unused-claims-controller",
+  for: claimResource,
+  concurrency: 2,
+  permissions: [{ apiGroups: [""], resources: ["persistentvolumeclaims/status"], verbs: ["update"] }],
+  setUp({ client, informers, world }) {
+    const pods = informers.informer(podResource);
+    pods.addIndex(byClaim, claimKeysOf);
+    return {
+      watches: [watch(pods, claimKeysOf)],
+      async reconcile(claim, key) {
+        const isUsed = !pods.byIndex(byClaim, key).every(isPodTerminal);
+        const wasUnused = findCondition(claim.status?.conditions, "Unused")?.status === "True";
+        // A claim that has always been in use needs no condition.
+        if (claim.metadata.deletionTimestamp || isUsed !== wasUnused) return;
+        const conditions = setCondition(
+          claim.status?.conditions,
+          isUsed ? used : unused,
+          formatTime(world.clock.now()),
+        );
+        await writeStatus(client, claimResource, claim, { ...claim.status, conditions });
+      },
+    };
+  },
+});
