@@ -176,6 +176,15 @@ test("a variable comes from the file that an init container has written", async 
   ]);
 });
 
+test.each([
+  [[], "Not found"],
+  [[{ name: "config", hostPath: { path: "/etc" } }], "must be of type emptyDir"],
+])("an env file in the volumes %j is refused", async (volumes, message) => {
+  await using t = await startKubelet();
+  const env = [{ name: "A", valueFrom: { fileKeyRef: { volumeName: "config", path: "env", key: "A" } } }];
+  await expect(t.createPod("p", { volumes, containers: [container("app", { env })] })).rejects.toThrow(message);
+});
+
 test("stop signal, strict groups and recursive read-only mounts reach the runtime and the status", async () => {
   await using t = await startKubelet();
   const volumeMounts = [{ name: "v", mountPath: "/v", readOnly: true, recursiveReadOnly: "IfPossible" }];

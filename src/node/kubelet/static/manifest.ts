@@ -28,12 +28,18 @@ export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
   const given = { name: `${name}-${nodeName}`, namespace, labels, annotations };
   // Without defaults, which may change with an upgrade.
   const uid = hashOf(canonicalJson([given, object.spec]));
+  const spec = specOf(object);
   const own = { [sourceAnnotation]: "file", "kubernetes.io/config.hash": uid };
   const pod: Pod = {
     apiVersion: "v1",
     kind: "Pod",
     metadata: { ...given, uid, annotations: { ...annotations, ...own } },
-    spec: { ...specOf(object), nodeName },
+    // No taint evicts a static pod, so none may delete its mirror pod.
+    spec: {
+      ...spec,
+      nodeName,
+      tolerations: [...(spec.tolerations ?? []), { operator: "Exists", effect: "NoExecute" }],
+    },
   };
   kinds.pods.defaults?.(pod);
   kinds.pods.prepareForCreate?.(pod, { nowMs: 0, username: "", groups: [] });

@@ -9,6 +9,7 @@ import type { KubeletHost } from "../host.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
+import { podCgroupOf } from "../resize/sizes.ts";
 import type { ReferenceCache } from "./configmaps-and-secrets.ts";
 import { mountsOf } from "./mounts.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
@@ -63,7 +64,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     if (volume.emptyDir) {
       const { medium, sizeLimit } = volume.emptyDir;
       await host.makeDirectory(path, 0o777);
-      if (medium === "Memory") await host.mountTmpfs(path, { sizeBytes: units(sizeLimit) });
+      if (medium === "Memory") await host.mountTmpfs(path, { sizeBytes: tmpfsBytes(pod, sizeLimit) });
       return setGroup(pod, path);
     }
     if (isContentVolume(volume)) {
@@ -119,6 +120,12 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         return { hostPath: path, containerPath: devicePath, readOnly };
       }),
   };
+}
+
+/** The files count as memory of the pod, so its limit is theirs, too. 0: the kernel's default. */
+function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
+  const limits = [units(sizeLimit), podCgroupOf(pod).memoryLimitBytes].filter((bytes) => bytes > 0);
+  return limits.length === 0 ? 0 : Math.min(...limits);
 }
 
 /** Names of upstream's volume plugins, so that paths on disk are as in upstream. */

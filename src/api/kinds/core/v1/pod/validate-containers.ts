@@ -146,6 +146,7 @@ function validateContainer(
     ]),
     ...validatePorts(container.ports, `${path}.ports`),
     ...validateEnv(container.env, `${path}.env`),
+    ...validateEnvFileVolumes(container, volumes, `${path}.env`),
     ...validateEnvFrom(container.envFrom, `${path}.envFrom`),
     ...validateVolumeMounts(container, volumes, `${path}.volumeMounts`),
     ...validateVolumeDevices(container, volumes, `${path}.volumeDevices`),
@@ -156,6 +157,24 @@ function validateContainer(
       hostUsers: spec.hostUsers !== false,
     }),
   ];
+}
+
+/** Env files come from the pod itself, never from the node or from another object. */
+function validateEnvFileVolumes(
+  { env = [] }: Pick<Container, "env">,
+  volumes: VolumesByName,
+  path: string,
+): FieldError[] {
+  return env.flatMap(({ valueFrom }, index) => {
+    const name = valueFrom?.fileKeyRef?.volumeName;
+    if (!name || volumes.get(name)?.emptyDir) return [];
+    const field = `${path}[${index}].valueFrom.fileKeyRef.volumeName`;
+    return [
+      volumes.has(name)
+        ? invalidValue(field, name, "referenced volume must be of type emptyDir")
+        : fieldNotFound(field, name),
+    ];
+  });
 }
 
 const protocols = ["SCTP", "TCP", "UDP"];
