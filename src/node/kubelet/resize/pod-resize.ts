@@ -86,6 +86,8 @@ export class PodResize {
   readonly #options: PodResizeOptions;
   #sizes: SavedSizes;
   #isSaved = true;
+  /** The newest spec that is known to want the allocated sizes. Most updates of a pod leave its spec alone. */
+  #allocatedGeneration: number | undefined;
   /** False until the sizes may have changed: most pods are never resized, and nothing is compared for them. */
   #mayDiffer: boolean;
   #pending: ResizeView["pending"];
@@ -214,7 +216,11 @@ export class PodResize {
   }
 
   #isAllocated(wanted: Pod): boolean {
-    return semanticallyEqual(sizesOf(wanted), this.#sizes.allocated);
+    const { generation = 0 } = wanted.metadata;
+    if (generation === this.#allocatedGeneration) return true;
+    const isAllocated = semanticallyEqual(sizesOf(wanted), this.#sizes.allocated);
+    if (isAllocated) this.#allocatedGeneration = generation;
+    return isAllocated;
   }
 
   /** Reasons and messages are those of upstream. */

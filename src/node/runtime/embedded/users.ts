@@ -48,7 +48,7 @@ export function resolveUser(request: UserRequest): ResolvedUser {
     rootEntry && !request.hasStrictGroups
       ? groups.filter((group) => group.members.includes(rootEntry.name)).map(({ gid }) => gid)
       : [];
-  const all = [gid, ...request.supplementalGroups, ...listed];
+  const all = [gid, ...[...request.supplementalGroups, ...listed].sort((a, b) => a - b)];
   return { uid, gid, groups: [...new Set(all)], home: rootEntry?.home || "/" };
 }
 
