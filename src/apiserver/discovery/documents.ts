@@ -2,10 +2,14 @@
 import { compareVersions, groupVersion, type ResourceDefinition, type Subresource } from "../../api/index.ts";
 import type { APIGroup, APIGroupList, APIResource, APIResourceList, APIVersions } from "../../api/types/meta.v1.ts";
 import { groupPriority, versionPriority, type Priority } from "../aggregation/priorities.ts";
+import { storageVersionHash } from "../edge/storage-version-hash.ts";
 import type { APIGroupDiscovery, APIResourceDiscovery } from "../../api/types/apidiscovery.v2.ts";
 
 export interface DiscoverySource {
-  readonly catalogue: { readonly groups: ReadonlyMap<string, readonly ResourceDefinition[]> };
+  readonly catalogue: {
+    readonly groups: ReadonlyMap<string, readonly ResourceDefinition[]>;
+    storageOf(definition: ResourceDefinition): ResourceDefinition;
+  };
   /** `host:port` by which clients reach this server. */
   readonly serverAddress: string;
   /** Group versions of extension servers. They replace own definitions of the same version. */
@@ -38,7 +42,7 @@ export function apiResourceList(source: DiscoverySource, of: GroupVersion): APIR
   const definitions = definitionsOf(source, of);
   if (definitions.length === 0) return undefined;
   const resources = definitions.flatMap((definition) => [
-    resourceEntry(definition),
+    { ...resourceEntry(definition), ...storageHashOf(source, definition) },
     ...definition.subresources.map((subresource) => subresourceEntry(definition, subresource)),
   ]);
   return { kind: "APIResourceList", apiVersion: "v1", groupVersion: groupVersion(of), resources };
@@ -113,6 +117,13 @@ function resourceEntry(definition: ResourceDefinition): APIResource {
     ...(categories.length > 0 ? { categories: [...categories] } : {}),
   };
   return entry as APIResource;
+}
+
+/** Kinds that are not stored have none. They cannot be watched. */
+function storageHashOf({ catalogue }: DiscoverySource, definition: ResourceDefinition) {
+  if (!definition.verbs.includes("watch")) return {};
+  const { group, version, kind, custom } = catalogue.storageOf(definition);
+  return { storageVersionHash: storageVersionHash(`${custom?.storageApiVersion ?? `${group}/${version}`}/${kind}`) };
 }
 
 function subresourceEntry(definition: ResourceDefinition, subresource: Subresource): APIResource {

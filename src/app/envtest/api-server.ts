@@ -78,7 +78,7 @@ export async function serveApi(flags: Flags): Promise<void> {
     nodePortRange: config.nodePorts,
     advertise: { addresses: [hostname], port: config.apiPort },
     kubelet: createKubeletConnector({ cert: tls.cert, key: tls.key, ca: tls.clientCa }),
-    controllerRules: controllerPermissions(),
+    controllerRules: controllerPermissions(alwaysOnControllers),
   });
   await apiServer.ready;
   startControllers({

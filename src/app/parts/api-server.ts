@@ -7,7 +7,7 @@ import {
   createKubeletConnector,
   listen,
 } from "../../apiserver/index.ts";
-import { controllerPermissions } from "../../control/controllers/index.ts";
+import { alwaysOnControllers, controllerPermissions } from "../../control/controllers/index.ts";
 import { cidrsOf, followClockSteps, joinHostPort, LoopLag, repeat } from "../../lib/base/index.ts";
 import { JoinService, readNodes } from "../../store/cluster/index.ts";
 import { serviceAccountIssuer } from "../config/access-config.ts";
@@ -87,7 +87,8 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
     kubelet: createKubeletConnector(kubeletClientTls(pki)),
     isAccepted: (user) => isAccepted(store.storage, user),
     frontProxy: frontProxyTls(certificates),
-    controllerRules: controllerPermissions(),
+    controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
+    isPlain: config.isApiOnly,
     admission: admissionSettings(config),
     helper: createHelper({ fieldTracking: "all" }),
     checks: encryption.checks,

@@ -22,10 +22,11 @@ export function startControllers({
   return runControllers({ ...start, controllers: wanted });
 }
 
-/** Rules of the role of each identity. The role of the identity that feeds the informers is one of upstream's. */
-export function controllerPermissions(): ReadonlyMap<string, readonly PolicyRule[]> {
+/** Rules of the role of each identity. The role of the identity that feeds the informers is one of upstream's. `names`: only of these controllers. */
+export function controllerPermissions(names?: readonly string[]): ReadonlyMap<string, readonly PolicyRule[]> {
   const rules = new Map<string, PolicyRule[]>();
   for (const { name, identity = name, permissions } of controllers) {
+    if (names?.includes(name) === false) continue;
     rules.set(identity, [...(rules.get(identity) ?? []), ...permissions]);
   }
   return rules;

@@ -38,3 +38,14 @@ test("JSON and protobuf of v2 have different ETags", async () => {
   const protobuf = await get(api, { accept: asked });
   expect(json.headers.get("etag")).not.toBe(protobuf.headers.get("etag"));
 });
+
+test("discovery has upstream's hash of the storage version, also for kinds that are stored as another", async () => {
+  await using api = await startServer();
+  const hashOf = async (path: string, plural: string) =>
+    (await api.call("GET", path)).body.resources.find(({ name }: { name: string }) => name === plural)
+      .storageVersionHash;
+  expect(await hashOf("/api/v1", "pods")).toBe("xPOwRZ+Yhw8=");
+  expect(await hashOf("/apis/events.k8s.io/v1", "events")).toBe("r2yiGXH7wu8=");
+  expect(await hashOf("/apis/autoscaling/v1", "horizontalpodautoscalers")).toBe("qwQve8ut294=");
+  expect(await hashOf("/api/v1", "bindings")).toBeUndefined();
+});
