@@ -79,7 +79,7 @@ describe.skipIf(obstacle !== undefined)("workloads other than Deployments", () =
     expect(volumes()).toHaveLength(2);
     await cluster.must(["delete", "pvc", "--all"]);
     await eventually("the folders are gone", async () => volumes().length === 0);
-    expect(await cluster.must(["get", "pv", "-o", "name"])).toBe("");
+    await eventually("the volumes are gone", async () => (await cluster.must(["get", "pv", "-o", "name"])) === "");
   });
 
   test("a DaemonSet also runs on a cordoned node", async () => {

@@ -4,9 +4,10 @@
  */
 import { type LocalCopy, type LocalKind, localVolumeDriver, storageBytes } from "../../../api/index.ts";
 import type { PersistentVolume } from "../../../api/types/core.v1.ts";
-import { within, type World } from "../../../lib/base/index.ts";
+import { Semaphore, within, type World } from "../../../lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
+import type { LocalCopyPaths } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface LocalVolumesOptions {
@@ -20,11 +21,21 @@ export interface LocalVolumesOptions {
 const folders: Readonly<Record<LocalKind, string>> = { localVolumes: "volumes", localSnapshots: "snapshots" };
 /** Most copies are complete within one request. */
 const copyWaitMs = 2_000;
+/** Each copy is a process. Further ones wait, however many snapshots a tenant asks for. */
+const copiesAtOnce = 2;
+
+interface Copy {
+  readonly done: Promise<void>;
+  readonly abort: AbortController;
+  /** False while it waits for its turn. */
+  isRunning(): boolean;
+}
 
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
   /** By path of the target: copies that are under way, or whose outcome has not been fetched. */
-  readonly #copies = new Map<string, { readonly done: Promise<void>; readonly abort: AbortController }>();
+  readonly #copies = new Map<string, Copy>();
+  readonly #turns = new Semaphore(copiesAtOnce);
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
@@ -36,14 +47,9 @@ export class LocalVolumes implements VolumePlugin {
 
   /** Starts the copy unless it exists or is under way. False: ask again. Rejects once for each failure. */
   async copy(kind: LocalKind, handle: string, { from, sizeBytes }: LocalCopy): Promise<boolean> {
-    const { world, host } = this.#options;
+    const { world } = this.#options;
     const to = this.#pathOf(kind, handle);
-    let copy = this.#copies.get(to);
-    if (!copy) {
-      const abort = new AbortController();
-      const done = host.storage.copyLocal({ from: this.#pathOf(from.kind, from.handle), to, sizeBytes }, abort.signal);
-      this.#copies.set(to, (copy = { done, abort }));
-    }
+    const copy = this.#copies.get(to) ?? this.#begin({ from: this.#pathOf(from.kind, from.handle), to, sizeBytes });
     const { done } = copy;
     const hasEnded = await within(world.clock, copyWaitMs, { result: Promise.allSettled([done]), late: undefined });
     if (!hasEnded) return false;
@@ -57,9 +63,22 @@ export class LocalVolumes implements VolumePlugin {
     const path = this.#pathOf(kind, handle);
     const copy = this.#copies.get(path);
     copy?.abort.abort();
-    await Promise.allSettled([copy?.done]);
+    if (copy?.isRunning()) await Promise.allSettled([copy.done]);
     this.#copies.delete(path);
     await this.#options.host.storage.removeLocal(path);
+  }
+
+  #begin(paths: LocalCopyPaths): Copy {
+    const abort = new AbortController();
+    let isRunning = false;
+    const done = this.#turns.run(async () => {
+      abort.signal.throwIfAborted();
+      isRunning = true;
+      await this.#options.host.storage.copyLocal(paths, abort.signal);
+    });
+    const copy = { done, abort, isRunning: () => isRunning };
+    this.#copies.set(paths.to, copy);
+    return copy;
   }
 
   async #setUp({ pod, persistent, readOnly }: VolumeRequest): Promise<ReadyVolume> {
