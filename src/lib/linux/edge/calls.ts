@@ -165,10 +165,16 @@ export interface Terminal {
 export function openTerminal(directory: number): Terminal {
   const controller = openAt(directory, "ptmx", O.RDWR | O.NOCTTY | O.NONBLOCK);
   const arena = new Arena();
-  systemCall("ioctl", "unlock terminal", controller, TIOCSPTLCK, arena.bytes(new Int32Array(1)));
-  arena.release();
-  const peer = systemCall("ioctl", "open terminal peer", controller, TIOCGPTPEER, O.RDWR | O.NOCTTY | O.CLOEXEC);
-  return { controller, peer };
+  try {
+    systemCall("ioctl", "unlock terminal", controller, TIOCSPTLCK, arena.bytes(new Int32Array(1)));
+    const peer = systemCall("ioctl", "open terminal peer", controller, TIOCGPTPEER, O.RDWR | O.NOCTTY | O.CLOEXEC);
+    return { controller, peer };
+  } catch (error) {
+    systemCall("close", "close", controller);
+    throw error;
+  } finally {
+    arena.release();
+  }
 }
 
 /**

@@ -1,6 +1,6 @@
 /** All pods of a node share one shim. None of them may depend on its life, or on how another pod uses it. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import {
   collectLog,
@@ -256,6 +256,26 @@ describe("one pod does not disturb another", () => {
       closeSync(server);
       unmount(target);
     }
+  });
+
+  check("a container with a /dev of its own cannot block the shim with a FIFO", async ({ runtime, run }) => {
+    const hostPath = mkdtempSync(join(paths.directory, "dev"));
+    Bun.spawnSync(["mkfifo", join(hostPath, "pts")]);
+    const mounts = [{ hostPath, containerPath: "/dev", readOnly: false, propagation: "private" as const }];
+    const { containerId } = await run({ command: ["sleep", "1000"], mounts, security: { maskedPaths: [] } });
+    const error = await rejection(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
+    expect(error.message).toContain("ENOTDIR");
+  });
+
+  check("a process that a closed session has left behind keeps no file of the shim open", async ({ runtime, run }) => {
+    const { containerId } = await run();
+    const exec = (script: string) =>
+      runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
+    const session = await exec("setsid sh -c 'echo $$ > /tmp/pid; while echo more; do sleep 0.02; done' & wait");
+    await session.stdout.getReader().read();
+    session.close();
+    const hasEnded = "while grep -qs '^State:.[RSD]' /proc/$(cat /tmp/pid)/status; do sleep 0.02; done";
+    expect((await finish(await exec(hasEnded))).exitCode).toBe(0);
   });
 
   check("a process that is starting holds no file of another pod", async ({ runtime, run }) => {

@@ -35,6 +35,11 @@ export class OutputPump {
     if (this.#reading) this.#arm();
   }
 
+  /** Ends the stream now. A process that writes to it gets SIGPIPE. */
+  cancel(): void {
+    void this.#reader.cancel().catch(() => undefined);
+  }
+
   async #run(take: (bytes: Uint8Array) => void | Promise<void>): Promise<void> {
     for (;;) {
       this.#reading = true;
@@ -61,7 +66,7 @@ export class OutputPump {
   }
 
   #arm(): void {
-    this.#timer = setTimeout(() => void this.#reader.cancel().catch(() => undefined), lingerMs);
+    this.#timer = setTimeout(() => this.cancel(), lingerMs);
   }
 }
 

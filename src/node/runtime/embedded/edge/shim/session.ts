@@ -19,6 +19,16 @@ export function serveSession({ connection, stdio, pid, exited }: SessionOptions)
   const input = stdio.stdin === undefined ? undefined : new InputPump(stdio.stdin, { terminal: stdio.terminal });
   let running = true;
   connection.sendMessage({ type: "ok" });
+  const outputs = [{ stream: streams.stdout, fd: stdio.stdout }];
+  if (stdio.stderr !== undefined) outputs.push({ stream: streams.stderr as 1, fd: stdio.stderr });
+  const pumps = outputs.map(({ stream, fd }) => {
+    const pump = new OutputPump(fd, (bytes) => forward(connection, stream, bytes));
+    void pump.done.then(() => connection.sendEnd(stream));
+    return pump;
+  });
+  // The number of a closed file may go to the terminal of another pod.
+  let hasTerminal = stdio.terminal;
+  void pumps[0]!.done.then(() => (hasTerminal = false));
   connection.handle({
     data: (stream, bytes) => {
       void (input?.write(bytes) ?? Promise.resolve())
@@ -28,19 +38,14 @@ export function serveSession({ connection, stdio, pid, exited }: SessionOptions)
     },
     end: () => input?.end(),
     resize: (size) => {
-      if (running && stdio.terminal) resizeTerminal(stdio.stdout, size);
+      if (running && hasTerminal) resizeTerminal(stdio.stdout, size);
     },
     close: () => {
       // The process leads its own session, so its whole process group is killed.
       if (running) kill(-pid, signals.SIGKILL);
+      // A process in the background must not keep files of the shim open for ever.
+      for (const pump of pumps) pump.cancel();
     },
-  });
-  const outputs = [{ stream: streams.stdout, fd: stdio.stdout }];
-  if (stdio.stderr !== undefined) outputs.push({ stream: streams.stderr as 1, fd: stdio.stderr });
-  const pumps = outputs.map(({ stream, fd }) => {
-    const pump = new OutputPump(fd, (bytes) => forward(connection, stream, bytes));
-    void pump.done.then(() => connection.sendEnd(stream));
-    return pump;
   });
   void exited.then(async ({ exitCode }) => {
     running = false;

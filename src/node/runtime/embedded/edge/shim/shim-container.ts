@@ -1,5 +1,5 @@
 /** One container in the shim: from plan to exit record. Edge file. */
-import { chownSync, closeSync, existsSync, fstatSync, openSync, readFileSync } from "node:fs";
+import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { type Capability, parseCapabilityMask } from "../../capabilities.ts";
 import {
@@ -419,8 +419,8 @@ export class ShimContainer {
     if (this.#pid === undefined) throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
     const root = `/proc/${this.#pid}`;
     const opened: number[] = [];
-    const openFile = (path: string) => {
-      const fd = openSync(path, "r");
+    const openFile = (path: string, flags = 0) => {
+      const fd = openSync(path, constants.O_RDONLY | flags);
       opened.push(fd);
       return fd;
     };
@@ -430,8 +430,9 @@ export class ShimContainer {
     const uid = (users?.hostId ?? 0) + user.uid;
     let stdio: Stdio | undefined;
     try {
+      // With a volume on /dev the container decides what is there, and opening a FIFO would block the shim.
       stdio = request.tty
-        ? openTerminalStdio(openFile(`${root}/root/dev/pts`), uid)
+        ? openTerminalStdio(openFile(`${root}/root/dev/pts`, constants.O_DIRECTORY | constants.O_NOFOLLOW), uid)
         : openPipes({ stdin: request.stdin, uid });
       const process = this.#processPlan(stdio, opened);
       const spec = {
