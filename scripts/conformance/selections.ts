@@ -23,21 +23,40 @@ export interface SelectionOptions {
 
 const conformance: Selection = { focus: ["\\[Conformance\\]"], skip: [], labels: [] };
 
-/** Conformance without the specs that wait for minutes, and without those that repeat others with small changes. */
+/** A few specs of conformance for each feature, none of which waits for minutes. */
 const quick: Selection = {
-  focus: [],
-  labels: ["Conformance && !Slow && (!Serial || sig-scheduling)"],
-  skip: [
-    "Probing container (should \\*not\\*|should have monotonically|with readiness probe that fails)",
-    "500 podspec updates",
-    "CronJob should (schedule|replace)",
-    "StatefulSet .* should perform",
-    "SchedulerPreemption|SchedulerPredicates .* hostPort",
-    "CustomResourceDefinition Watch",
-    "CustomResourcePublishOpenAPI .* (multiple CRDs|preserving)",
-    "switch session affinity",
-    "Projected (configMap|downwardAPI|secret)",
-    "EmptyDir volumes should support \\(root",
+  labels: ["Conformance && !Slow"],
+  skip: [],
+  focus: [
+    // API machinery
+    "AdmissionWebhook .* should (mutate pod and apply|be able to deny attaching)",
+    "AggregatedDiscovery|FieldValidation|Watchers should be able to restart|chunking should return chunks",
+    "CustomResource.* (works for CRD with validation|convert from CR v1|defaulting for requests)",
+    "AdmissionPolicy .* should (validate against a Deployment|mutate a Deployment)",
+    "Garbage collector should (delete RS|orphan RS|not be blocked)|OrderedNamespaceDeletion",
+    "ResourceQuota .* life of a pod",
+    // Workloads
+    "Deployment (RollingUpdateDeployment|RecreateDeployment)|ReplicaSet should adopt",
+    "Daemon set .*update strategy is RollingUpdate",
+    "StatefulSet .* (scale subresource|recreate evicted)|CronJob should support CronJob API",
+    "Job should (run a job to completion|create pods for an Indexed job)|DisruptionController should block",
+    // Authentication, command line, events
+    "\\[sig-architecture\\]|\\[sig-instrumentation\\]|SubjectReview|Certificates API",
+    "ServiceAccounts should mount an API token|single ClusterTrustBundle by name|establish an mTLS connection",
+    "Kubectl (logs|diff|expose|describe|server-side dry-run)",
+    // Network
+    "DNS should provide DNS for (the cluster|services)|EndpointSliceMirroring|ServiceCIDR API",
+    "intra-pod communication: http|functioning NodePort service|session affinity work for service with type clusterIP",
+    "HostPort validates|proxy through a service and a pod|Ingress API",
+    // Node
+    "over websockets|start an ephemeral container|resize pod via the replace|ImageVolume|lifecycle of Pods and",
+    "InitContainer should invoke|execute prestop exec hook|Probing container should be restarted with a /healthz",
+    "Security Context|Sysctls|Downward API should provide pod name|CRUD Tests resource.k8s.io/v1 ResourceClaim",
+    // Scheduling
+    "SchedulerPredicates .* (NodeSelector|resource limits)|LimitRange should create",
+    // Storage
+    "ConfigMap updates should be reflected|Secrets optional updates|Projected combined|subpaths with secret pod",
+    "EmptyDir volumes should support \\(non-root,0644|PersistentVolumes CSI|StorageClasses CSI",
   ],
 };
 
