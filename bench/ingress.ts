@@ -88,16 +88,19 @@ async function measure(proxy: string, pid: number, url: string, connections: Fig
     const wrk = Bun.spawn([...command, ...header, url], { stdout: "pipe" });
     return new Response(wrk.stdout).text();
   };
-  await load(2); // Compilers need some thousand requests.
+  const countOf = (output: string): number => Number(/(\d+) requests in/.exec(output)?.[1]);
+  // The compiler needs so many requests, however long they take on a busy machine.
+  const warmUp = proxy === "kubun" && connections === "kept" ? 50_000 : 1;
+  for (let count = 0; count < warmUp;) count += countOf(await load(2));
   const before = cpuMs(pid);
   const text = await load(options.seconds);
   const usedMs = cpuMs(pid) - before;
-  const requests = Number(/(\d+) requests in/.exec(text)?.[1]);
+  const requests = countOf(text);
   if (/Non-2xx/.test(text)) throw new Error(text);
   return {
     ...{ proxy, connections },
     perSecond: Math.round(requests / options.seconds),
-    p99: /99%\s+(\S+)/.exec(text)?.[1] ?? "",
+    p99: /^\s+99%\s+(\S+)/m.exec(text)?.[1] ?? "",
     cpuMicroseconds: Math.round((usedMs * 1000) / requests),
   };
 }

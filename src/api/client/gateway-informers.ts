@@ -6,13 +6,15 @@ import { gatewayResources } from "../bundled/index.ts";
 import type { KubeObject } from "../index.ts";
 import type { InformerSet } from "./informer/informer-set.ts";
 import { resourceReferences } from "./resources.ts";
-import type { Informer } from "./types.ts";
+import type { Informer, InformerChange } from "./types.ts";
 
+/** Without a change: a list has become complete. */
+type Handler = (change?: InformerChange<KubeObject>) => void;
 type Others = ReturnType<typeof open>;
 
 export class GatewayInformers {
   readonly #informers: InformerSet;
-  readonly #handlers = new Set<() => void>();
+  readonly #handlers = new Set<Handler>();
   readonly #first;
   #others: Others | undefined;
 
@@ -22,10 +24,10 @@ export class GatewayInformers {
       gateways: informers.informer(gatewayResources.gateways),
       classes: informers.informer(gatewayResources.classes),
     };
-    this.#first.classes.subscribe(() => this.#changed());
-    this.#first.gateways.subscribe(() => {
+    this.#first.classes.subscribe((change) => this.#changed(change));
+    this.#first.gateways.subscribe((change) => {
       this.#others ??= this.#open();
-      this.#changed();
+      this.#changed(change);
     });
   }
 
@@ -42,7 +44,7 @@ export class GatewayInformers {
   }
 
   /** `handler` is called when `objects` or `classes` may have changed. */
-  subscribe(handler: () => void): () => void {
+  subscribe(handler: Handler): () => void {
     this.#handlers.add(handler);
     return () => void this.#handlers.delete(handler);
   }
@@ -57,14 +59,14 @@ export class GatewayInformers {
     const others = open(this.#informers);
     const informers: readonly Informer<KubeObject>[] = Object.values(others);
     for (const each of informers) {
-      each.subscribe(() => this.#changed());
+      each.subscribe((change) => this.#changed(change));
       void each.synced.then(() => this.#changed());
     }
     return others;
   }
 
-  #changed(): void {
-    for (const handler of this.#handlers) handler();
+  #changed(change?: InformerChange<KubeObject>): void {
+    for (const handler of this.#handlers) handler(change);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The objects that routes follow from, for the proxy and for each controller. */
-import type { GatewayInformers, Informer } from "../client/index.ts";
-import { keyOf } from "../index.ts";
+import type { GatewayInformers, Informer, InformerChange } from "../client/index.ts";
+import { equalJson } from "../../lib/base/index.ts";
+import { keyOf, type KubeObject } from "../index.ts";
 import type { Service } from "../types/core.v1.ts";
 import type { Ingress, IngressClass } from "../types/networking.v1.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
@@ -32,14 +33,19 @@ export class RoutingSource {
     return servedIngresses(this.informers.ingresses, this.informers.classes);
   }
 
-  /** `handler` is called when the next plan may differ from the last one. Returns how to end that. */
-  subscribe(handler: () => void): () => void {
+  /**
+   * `handler` is called when the next plan may differ from the last one; `withStatus`: also when only a status has changed.
+   * Returns how to end that.
+   */
+  subscribe(handler: () => void, { withStatus = false } = {}): () => void {
+    const onChange = (change?: InformerChange<KubeObject>) =>
+      withStatus || !isOfStatus(change) ? handler() : undefined;
     const { ingresses, classes, services, gateways } = this.informers;
     const cancels = [
-      ingresses.subscribe(handler),
+      ingresses.subscribe(onChange),
       classes.subscribe(handler),
       services.subscribe(({ object }) => (this.#usedServices.has(keyOf(object)) ? handler() : undefined)),
-      gateways?.subscribe(handler),
+      gateways?.subscribe(onChange),
     ];
     return () => cancels.forEach((cancel) => cancel?.());
   }
@@ -60,4 +66,15 @@ export class RoutingSource {
     this.#usedServices.add(key);
     return this.informers.services.get(key);
   }
+}
+
+function isOfStatus(change: InformerChange<KubeObject> | undefined): boolean {
+  if (change?.type !== "updated" || change.object.metadata.generation === undefined) return false;
+  const intent = ({ metadata: { uid, generation, labels, annotations } }: KubeObject) => [
+    uid ?? "",
+    generation,
+    labels ?? {},
+    annotations ?? {},
+  ];
+  return equalJson(intent(change.old), intent(change.object));
 }

@@ -44,7 +44,7 @@ export const gatewayController: ControllerDescriptor = {
   ],
   setUp({ client, informers, recorder, world, options }) {
     const { ingress, hostCertificates } = options;
-    const { source, gateways, services, watch: routing } = followRouting(informers, [all]);
+    const { source, gateways, services, watch: routing } = followRouting(informers, [all], { withStatus: true });
     const nodes = informers.informer(resources.nodes);
     const pools = informers.informer(addressPools);
     const slices = informers.informer(resources.endpointSlices);

@@ -23,7 +23,7 @@ export const ingressController: ControllerDescriptor = {
     eventPermission,
   ],
   setUp({ client, informers, recorder, options }) {
-    const { source, classes, watch } = followRouting(informers, [all]);
+    const { source, classes, watch } = followRouting(informers, [all], { withStatus: true });
     const nodes = informers.informer(resources.nodes);
     /** Each problem is reported once, until it is gone. */
     let reported: ReadonlySet<string> = new Set();

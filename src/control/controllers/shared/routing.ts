@@ -3,8 +3,12 @@ import { GatewayInformers, type InformerSet, resourceReferences } from "../../..
 import { RoutingSource } from "../../../api/routing/index.ts";
 import type { Watch } from "../controller.ts";
 
-/** `watch` wakes `keys` at the start, and whenever the plan may have changed. */
-export function followRouting(informers: InformerSet, keys: readonly string[]) {
+/** `watch` wakes `keys` at the start, and whenever the plan may have changed. Writers of a status need `withStatus`, after conflicts. */
+export function followRouting(
+  informers: InformerSet,
+  keys: readonly string[],
+  options: { readonly withStatus?: boolean } = {},
+) {
   const ingresses = informers.informer(resourceReferences.ingresses);
   const classes = informers.informer(resourceReferences.ingressClasses);
   const services = informers.informer(resourceReferences.services);
@@ -15,7 +19,7 @@ export function followRouting(informers: InformerSet, keys: readonly string[]) {
     start(enqueue) {
       const wake = (): void => keys.forEach((key) => enqueue(key));
       wake();
-      return source.subscribe(wake);
+      return source.subscribe(wake, options);
     },
   };
   return { source, ingresses, classes, services, gateways, watch };
