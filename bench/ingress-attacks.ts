@@ -161,8 +161,9 @@ async function hold(count: number, first: string | Uint8Array): Promise<string> 
     sockets.push(...more);
   }
   await Bun.sleep(options.seconds * 1000);
+  // The proxy's ends of the attacker's connections.
   const lines = readFileSync("/proc/net/tcp", "utf8").split("\n");
-  const established = lines.filter((line) => /: 0200007F:\w+ \w+:\w+ 01 /.test(line));
+  const established = lines.filter((line) => /: \w+:\w+ 0200007F:\w+ 01 /.test(line));
   return `holds ${established.length} connections`;
 }
 

@@ -2,7 +2,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
+import { ClientLimits } from "../../../src/lib/http/client-limits.ts";
 import { type HttpServer, listenHttp } from "../../../src/lib/http/index.ts";
+import { until } from "../../support/eventually.ts";
 
 const address = "127.0.0.1";
 const answer = new TextEncoder().encode("ok");
@@ -87,3 +89,34 @@ test("headers without an end, and requests without a reader, use a limited amoun
   greedy.destroy();
   await isGreedyOver;
 });
+
+test("a client that lets too many responses wait loses its connection, and gives their memory back", async () => {
+  const limits = new ClientLimits({ connectionsMax: 100, unsentBytesMax: 1_000_000 });
+  const limited = listenHttp({
+    ...{ hostname: address, port: 0, limits },
+    onRequest: () => (_head, stream) => {
+      stream.respond({ status: 200, headers: [], hasBody: true });
+      stream.write(new Uint8Array(100_000));
+      stream.end();
+      return {
+        onData: () => undefined,
+        onEnd: () => undefined,
+        onDrained: () => undefined,
+        onAborted: () => undefined,
+      };
+    },
+  });
+  const client = connectHttp2(`http://${address}:${limited.port}`, { settings: { initialWindowSize: 0 } });
+  client.on("error", () => undefined);
+  const ask = (count: number): void => {
+    for (let index = 0; index < count; index++) client.request({ ":path": "/" }).on("error", () => undefined);
+  };
+  ask(5);
+  await until(() => limits.usage.unsentBytes >= 400_000);
+  expect(limits.usage.terminated).toBe(0);
+  ask(10);
+  await until(() => limits.usage.terminated === 1);
+  expect(limits.usage).toEqual({ connections: 0, unsentBytes: 0, terminated: 1 });
+  client.destroy();
+  await limited.close(0);
+}, 60_000);
