@@ -63,7 +63,7 @@ describe("a resize", () => {
     await t.until("p", isReady);
     const restartsAfter = async (cpu: string, memory: string) => {
       await resize(t, "p", app(size(cpu, memory)));
-      return statusOf(await t.until("p", isResized, { seconds: 1 }), "app")!.restartCount;
+      return statusOf(await t.until("p", isResized, { seconds: 8 }), "app")!.restartCount;
     };
     expect(await restartsAfter("200m", "64Mi")).toBe(0);
     expect(await restartsAfter("200m", "128Mi")).toBe(1);

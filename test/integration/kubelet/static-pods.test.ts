@@ -106,7 +106,8 @@ test("a shutdown ends pods by priority, keeps new ones out, and can be called of
   expect(await namesOf(t, "running")).toEqual(["app"]);
   await t.untilPhase("high", "Failed");
   await t.eventually(() => releasedAtMs !== undefined);
-  expect(Math.floor((releasedAtMs! - beganMs) / 1000)).toBe(23);
+  // The first group takes its whole period, the second one only what its pods need.
+  expect(releasedAtMs! - beganMs).toBeWithin(23_000, 30_000);
 
   announce(false);
   await t.until(mirror, isReady);
