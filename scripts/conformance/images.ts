@@ -27,6 +27,7 @@ export const images: Readonly<Record<string, Image>> = {
   "e2e-test-images/nginx": { layers: ["debian", "nginx"], config: { Cmd: ["nginx", "-g", "daemon off;"] } },
   "e2e-test-images/nonewprivs": { layers: ["busybox", "nonewprivs"], config: { Cmd: ["nnp"] } },
   "e2e-test-images/nonroot": { layers: ["busybox"], config: { Cmd: ["sh"], User: "1234" } },
+  "e2e-test-images/resource-consumer": { layers: ["debian", "consumer"], config: { Entrypoint: ["/consumer"] } },
   "e2e-test-images/sample-apiserver": {
     layers: ["busybox", "sample-apiserver"],
     config: { Entrypoint: ["/sample-apiserver"] },

@@ -58,6 +58,11 @@ const layers = {
   },
   nautilus: (root) => fs.cpSync(imageFile("nautilus/html"), root.path, { recursive: true }),
   nonewprivs: (root) => root.addProgram("nnp", "usr/local/bin/nnp", 0o6755),
+  async consumer(root) {
+    root.addProgram("consumer", "consumer");
+    root.addProgram("consume-cpu", "consume-cpu/consume-cpu");
+    root.copy(join(await debian("stress"), "usr/bin/stress"), "usr/bin/stress");
+  },
   pause: (root) => root.addProgram("pause", "pause"),
   "sample-apiserver": (root) => root.addProgram("sample-apiserver", "sample-apiserver"),
   etcd: async (root) => root.copy(join(await debian("etcd"), "usr/bin/etcd"), "usr/local/bin/etcd"),
@@ -68,6 +73,7 @@ export type LayerName = keyof typeof layers;
 const packageSets = {
   shells: { packages: ["busybox-static", "bash-static"] },
   etcd: { packages: ["etcd-server"] },
+  stress: { packages: ["stress"] },
   tools: {
     packages: "base-files bash bind9-dnsutils coreutils curl iperf iproute2 libc-bin netcat-openbsd nginx socat".split(
       " ",

@@ -20,6 +20,8 @@ const suitePrograms = {
   kubectl: ["build", "k8s.io/kubernetes/cmd/kubectl"],
   agnhost: ["build", "k8s.io/kubernetes/test/images/agnhost"],
   nnp: ["build", "k8s.io/kubernetes/test/images/nonewprivs"],
+  consumer: ["build", "k8s.io/kubernetes/test/images/resource-consumer"],
+  "consume-cpu": ["build", "k8s.io/kubernetes/test/images/resource-consumer/consume-cpu"],
   "sample-apiserver": ["build", "k8s.io/sample-apiserver"],
   pause: ["build", join(import.meta.dir, "pause.go")],
 } as const;
