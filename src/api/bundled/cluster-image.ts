@@ -1,6 +1,6 @@
 /** ClusterImage: says which image a name means in the whole cluster, if the image was loaded on a node. */
 import type { KubeObject } from "../meta/object.ts";
-import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
+import { defineOwnKind, object } from "./own-kind.ts";
 
 export interface ClusterImage extends KubeObject {
   readonly spec: {
@@ -13,17 +13,6 @@ export interface ClusterImage extends KubeObject {
     readonly nodeRole: "server" | "worker";
   };
 }
-
-const names = { kind: "ClusterImage", plural: "clusterimages" };
-const [group, version] = ["kubun.dev", "v1alpha1"];
-
-export const clusterImages = {
-  group,
-  version,
-  ...names,
-  namespaced: false,
-  object: undefined as never as ClusterImage,
-};
 
 /** No registry has this name. Workers may name their images only below it. */
 export const workerImagePrefix = "kubun.local/";
@@ -41,34 +30,16 @@ const properties = {
   nodeRole: { type: "string", enum: ["server", "worker"], description: "The role of that node." },
 };
 
-export const clusterImageDefinition: CustomResourceDefinition = {
-  metadata: { name: `${names.plural}.${group}` },
-  spec: {
-    group,
-    names: { ...names, singular: "clusterimage", listKind: `${names.kind}List` },
-    scope: "Cluster",
-    versions: [
-      {
-        name: version,
-        served: true,
-        storage: true,
-        additionalPrinterColumns: [
-          { name: "Image", type: "string", jsonPath: ".spec.reference" },
-          { name: "Node", type: "string", jsonPath: ".spec.nodeName" },
-          { name: "Bytes", type: "integer", jsonPath: ".spec.sizeBytes" },
-          { name: "Id", type: "string", jsonPath: ".spec.id", priority: 1 },
-          { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
-        ],
-        schema: {
-          openAPIV3Schema: {
-            type: "object",
-            description:
-              "An image that was loaded, imported or built on a node. Other nodes copy it when pods need it.",
-            required: ["spec"],
-            properties: { spec: { type: "object", required: Object.keys(properties), properties } },
-          },
-        },
-      },
-    ],
-  },
-};
+export const { reference: clusterImages, definition: clusterImageDefinition } = defineOwnKind<ClusterImage>({
+  kind: "ClusterImage",
+  plural: "clusterimages",
+  namespaced: false,
+  description: "An image that was loaded, imported or built on a node. Other nodes copy it when pods need it.",
+  columns: [
+    { name: "Image", type: "string", jsonPath: ".spec.reference" },
+    { name: "Node", type: "string", jsonPath: ".spec.nodeName" },
+    { name: "Bytes", type: "integer", jsonPath: ".spec.sizeBytes" },
+    { name: "Id", type: "string", jsonPath: ".spec.id", priority: 1 },
+  ],
+  spec: object(properties, Object.keys(properties)),
+});

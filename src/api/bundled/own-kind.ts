@@ -18,7 +18,7 @@ export interface OwnKindOptions {
   /** Besides name and age. */
   readonly columns: readonly CustomResourceColumnDefinition[];
   readonly spec: JSONSchemaProps;
-  readonly status: JSONSchemaProps;
+  readonly status?: JSONSchemaProps;
 }
 
 export interface OwnKind<T extends KubeObject> {
@@ -35,9 +35,9 @@ export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): Ow
   const { kind, plural, shortNames, namespaced, description, columns, spec, status } = options;
   const names = { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List` };
   const served = {
-    ...{ name: version, served: true, storage: true, subresources: { status: {} } },
+    ...{ name: version, served: true, storage: true, ...(status && { subresources: { status: {} } }) },
     additionalPrinterColumns: [...columns, { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" }],
-    schema: { openAPIV3Schema: { ...object({ spec, status }, ["spec"]), description } },
+    schema: { openAPIV3Schema: { ...object({ spec, ...(status && { status }) }, ["spec"]), description } },
   };
   return {
     reference: { group, version, kind, plural, namespaced },
