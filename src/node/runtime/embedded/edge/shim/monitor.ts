@@ -8,6 +8,7 @@ import {
   openProcess,
   pipe,
   type ProcessIdentity,
+  SystemCallError,
 } from "../../../../../lib/linux/edge/index.ts";
 import {
   type ContainerExit,
@@ -84,6 +85,10 @@ export class Monitor {
       if (isStarted(all.record)) return new Monitor(all, { ...all, terminal: container.config.tty });
       closeAll(Object.values(all));
       return undefined;
+    } catch (error) {
+      // The process has not put its files in their places yet, or it is ending.
+      if (error instanceof SystemCallError && ["EBADF", "ESRCH"].includes(error.code)) return undefined;
+      throw error;
     } finally {
       closeSync(handle);
     }
