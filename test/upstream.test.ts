@@ -13,8 +13,6 @@ type Notes = Readonly<Record<string, string>>;
 
 const absentResources: Notes = {
   "storage.k8s.io/v1 csinodes/status": "holds only a field of CSIVolumeHealth, which is off",
-  "v1 pods/ephemeralcontainers": "missing",
-  "v1 pods/resize": "missing",
 };
 
 /** New fields whose feature gate is on, or whose declaration names none. */

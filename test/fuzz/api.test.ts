@@ -213,6 +213,7 @@ async function checkObjects(api: TestServer): Promise<void> {
     for (const row of table.body.rows as Loose[]) {
       for (const cell of row.cells) expect(`${typeof cell}:${cell}`).toMatch(/^(string|number|boolean|object:null)/);
     }
+    if (!verbs.includes("update")) continue;
     for (const item of body.items as Loose[]) await rewrite(api, root, plural, item);
   }
 }

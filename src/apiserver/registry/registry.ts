@@ -93,6 +93,8 @@ export class Registry extends ObjectStore {
   }
 
   async create(definition: ResourceDefinition, object: KubeObject, request: WriteRequest): Promise<StoredObject> {
+    // Upstream's store makes this check, so a dry run passes without it.
+    if (request.dryRun) delete object.metadata.resourceVersion;
     if (object.metadata.resourceVersion) {
       throw badRequest("resourceVersion should not be set on objects to be created");
     }

@@ -39,6 +39,12 @@ test("a PUT that creates needs the right to create", async () => {
   expect(body.message).toContain('cannot create resource "leases"');
 });
 
+test("a creation with a resourceVersion is refused, unless it is a dry run", async () => {
+  const copy = { metadata: { name: "copy", resourceVersion: "7" } };
+  expect((await api.call("POST", leases, copy)).code).toBe(400);
+  expect((await api.call("POST", `${leases}?dryRun=All`, copy)).code).toBe(201);
+});
+
 test("a field whose feature is off is dropped with a warning", async () => {
   const volumeMounts = [{ name: "v", mountPath: "/v", bindMountOptions: ["noexec"] }];
   const spec = { containers: [{ name: "c", image: "i", volumeMounts }], volumes: [{ name: "v", emptyDir: {} }] };
