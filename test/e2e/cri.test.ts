@@ -68,6 +68,7 @@ describe.skipIf(obstacle !== undefined || program === undefined)("containerd", (
 
     const node = await valueOf("nodes", "{.items[0].metadata.name}");
     expect(await valueOf(`node ${node}`, "{.status.nodeInfo.containerRuntimeVersion}")).toStartWith("containerd://");
+    expect(await valueOf("pod web", "{.status.containerStatuses[0].containerID}")).toStartWith("containerd://");
     await eventually("the pod uses memory", async () => {
       const summary = JSON.parse(await cluster.must(["get", "--raw", `/api/v1/nodes/${node}/proxy/stats/summary`]));
       return summary.pods[0].containers[0].memory.workingSetBytes > 0;

@@ -38,7 +38,7 @@ export class ClusterImages {
   constructor(options: ClusterImagesOptions) {
     this.#options = options;
     const { world, client, images } = options;
-    this.#entries = createInformer({ world, client, resource: clusterImages });
+    this.#entries = createInformer({ world, client, resource: clusterImages, transform: withoutExtras });
     this.#known = within(world.clock, apiWaitMs, { result: this.#startWhenServed(), late: undefined });
     void this.#entries.synced.then(() => {
       this.#entries.subscribe(({ object }) => this.#follow(object.spec.reference));
@@ -208,4 +208,10 @@ export class ClusterImages {
     if (this.#stateOf(reference) !== "missing") return [`${reference} is only on this node: ${why}`];
     return [`${reference} stays the image from node ${entry!.spec.nodeName}, also on this node: ${why}`];
   }
+}
+
+/** Workers write entries, too, and their labels and annotations must not fill the memory of all nodes. */
+function withoutExtras({ metadata, spec }: ClusterImage): ClusterImage {
+  const { name = "", uid = "", resourceVersion = "", deletionTimestamp } = metadata;
+  return { metadata: { name, uid, resourceVersion, ...(deletionTimestamp ? { deletionTimestamp } : {}) }, spec };
 }

@@ -76,7 +76,8 @@ export function createCriRuntime(options: CriRuntimeOptions): Runtime {
 }
 
 class CriRuntime implements Runtime {
-  readonly name = "cri";
+  /** From the start on the runtime's own: tools expect ids such as `containerd://…` in the status of pods. */
+  name = "cri";
   readonly images: ImageService;
   readonly #options: CriRuntimeOptions;
   readonly #connection: CriConnection;
@@ -114,6 +115,7 @@ class CriRuntime implements Runtime {
   async #start(): Promise<void> {
     const { world, directory, socketPath, network, agentCommand, upkeepPeriodMs = 10_000 } = this.#options;
     this.#daemon = await this.#untilReady("RuntimeReady");
+    this.name = this.#daemon.version.runtimeName;
     const { imageFilesystems } = await this.#connection.call(cri.imageFsInfo, {});
     this.#imageDirectory = imageFilesystems[0]?.fsId?.mountpoint ?? "";
     mkdirSync(join(directory, "mounts"), { recursive: true, mode: 0o700 });
