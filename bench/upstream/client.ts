@@ -1,6 +1,6 @@
 /** The one client of both systems. Like client-go it speaks HTTP/2 over one connection, but it has no rate limit. */
 import { readFileSync } from "node:fs";
-import { type ClientHttp2Session, connect } from "node:http2";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { parseYamlDocuments } from "../../src/api/index.ts";
 
 interface Kubeconfig {
@@ -54,16 +54,31 @@ export class Client implements Disposable {
 
   /** Hands over each event from now on, unparsed. Resolves when the watch is open. */
   async watch(path: string, onEvent: (line: string) => void): Promise<Disposable> {
-    const { metadata } = await this.get<{ metadata: { resourceVersion: string } }>(`${path}?limit=1`);
-    const stream = this.#session.request({ ":path": `${path}?watch=1&resourceVersion=${metadata.resourceVersion}` });
-    let rest = "";
-    stream.on("data", (chunk: Buffer) => {
-      const lines = (rest + chunk.toString("latin1")).split("\n");
-      rest = lines.pop()!;
-      for (const line of lines) if (line !== "") onEvent(line);
-    });
-    await new Promise((resolve, reject) => stream.on("response", resolve).on("error", reject));
-    return { [Symbol.dispose]: () => stream.destroy() };
+    let last = (await this.send("GET", `${path}?limit=1`)).toString();
+    let stream: ClientHttp2Stream;
+    const open = () => {
+      const [, version] = /"resourceVersion":"(\d+)"/.exec(last) ?? [];
+      if (version === undefined) throw new Error(`watch ${path}: ${last}`);
+      let rest = "";
+      stream = this.#session.request({ ":path": `${path}?watch=1&resourceVersion=${version}` });
+      stream.on("data", (chunk: Buffer) => {
+        const lines = (rest + chunk.toString("latin1")).split("\n");
+        rest = lines.pop()!;
+        for (const line of lines) if (line !== "") onEvent((last = line));
+      });
+      // A server ends the watch of a client that falls behind. An informer then resumes it.
+      stream.on("end", () => {
+        if (!this.#session.destroyed) void open();
+      });
+      return new Promise((resolve, reject) => {
+        stream.on("error", reject).on("response", ({ ":status": status }) => {
+          if (status === 200) resolve(undefined);
+          else stream.removeAllListeners("end").destroy(new Error(`watch ${path}: ${status}`));
+        });
+      });
+    };
+    await open();
+    return { [Symbol.dispose]: () => stream.removeAllListeners("end").destroy() };
   }
 
   [Symbol.dispose](): void {
