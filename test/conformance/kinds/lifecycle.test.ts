@@ -258,8 +258,8 @@ class SampleServer {
   /** Removes the finalizers, which controllers usually do. */
   async finish(object: Loose): Promise<void> {
     const { kind } = this.#sample.resource;
-    // Both have a finalizer that protects them while they are in use.
-    if (kind === "PersistentVolume" || kind === "PersistentVolumeClaim") {
+    // These have a finalizer that protects them while they are in use.
+    if (["PersistentVolume", "PersistentVolumeClaim", "VolumeAttributesClass"].includes(kind)) {
       await this.api.call("PATCH", this.pathOf(object), { metadata: { finalizers: null } }, mergePatch);
     }
     if (kind !== "Namespace") return;
