@@ -4,6 +4,7 @@ export {
   ingressController,
   keyOfOwner,
   ownClassName,
+  planIngresses,
   servedIngresses,
   thumbprintAnnotation,
 } from "./ingress.ts";

@@ -15,6 +15,7 @@ import { deviceRequests } from "./plugins/device-requests.ts";
 import { eventRateLimit } from "./plugins/event-rate-limit.ts";
 import { externalIpRanges } from "./plugins/external-ip-ranges.ts";
 import { imagePolicyWebhook } from "./plugins/image-policy-webhook.ts";
+import { ingressHosts } from "./plugins/ingress-hosts.ts";
 import { limitRanger } from "./plugins/limit-ranger.ts";
 import { namespaceLifecycle } from "./plugins/namespace-lifecycle.ts";
 import { nodeRestriction } from "./plugins/node-restriction.ts";
@@ -60,6 +61,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     certificateSubjectRestriction,
     podCertificateChecks(context),
     defaultIngressClass(context),
+    ingressHosts(context),
     denyServiceExternalIPs,
     externalIpRanges(context.externalIpRanges),
     podTopologyLabels(context),

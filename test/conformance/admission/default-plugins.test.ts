@@ -21,6 +21,7 @@ const additional: Readonly<Record<string, string>> = {
   NodeRestriction: "upstream has it off by default, and its installers switch it on",
   PodCertificateChecks: "upstream checks it in the strategy of PodCertificateRequests",
   ServiceExternalIPRanges: "without the flag --external-ips, a Service could take over the traffic of others",
+  IngressHosts: "it guards the hosts of the built-in ingress controller, which upstream lacks",
   RBACEscalation: "upstream checks it in the storage of roles and bindings",
 };
 

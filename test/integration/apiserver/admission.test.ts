@@ -210,6 +210,35 @@ describe("plugins that are off by default", () => {
     );
   });
 
+  test("IngressHosts", async () => {
+    await using api = await startServer();
+    const networking = "/apis/networking.k8s.io/v1";
+    await create(api, `${networking}/ingressclasses`, {
+      metadata: { name: "own" },
+      spec: { controller: "kubun.dev/ingress" },
+    });
+    const defaultBackend = { service: { name: "web", port: { number: 80 } } };
+    const specOf = (host: string, ingressClassName = "own") => ({
+      ingressClassName,
+      defaultBackend,
+      rules: [{ host }],
+    });
+    const older = `${networking}/namespaces/default/ingresses`;
+    await create(api, older, { metadata: { name: "a" }, spec: specOf("own.test") });
+    await create(api, `${networking}/namespaces/kube-public/ingresses`, {
+      metadata: { name: "b" },
+      spec: specOf("shop.test"),
+    });
+    const update = async (spec: object) =>
+      (await api.call("PUT", `${older}/a`, { metadata: { name: "a" }, spec })).body.message;
+    const taken =
+      'ingresses.networking.k8s.io "a" is forbidden: the host shop.test belongs to the namespace kube-public';
+    expect(await update(specOf("free.test"))).toBeUndefined();
+    expect(await update(specOf("shop.test"))).toBe(taken);
+    expect(await update(specOf("shop.test", "other"))).toBeUndefined();
+    expect(await update(specOf("shop.test"))).toBe(taken);
+  });
+
   test("OwnerReferencesPermissionEnforcement", async () => {
     await using api = await startServer({
       admission: { enable: ["OwnerReferencesPermissionEnforcement"], disable: [] },
