@@ -1,7 +1,6 @@
 /** Certificates and keys of the cluster's own authorities. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, verify, X509Certificate } from "node:crypto";
-import { writeAuthority, writeLeaf } from "./write-certificate.ts";
-import { backdateMs } from "./x509.ts";
+import { backdateMs, importSigningKey, loadX509, randomSerial, signingAlgorithm, toPem } from "./x509.ts";
 
 /** Certificate and private key, both PEM. */
 export interface KeyPair {
@@ -28,8 +27,22 @@ export async function createAuthority(request: {
   readonly nowMs: number;
   readonly validDays: number;
 }): Promise<KeyPair> {
-  const { key, publicKey } = createKey();
-  return { certificate: writeAuthority({ ...request, ...validityOf(request), publicKey }, key), key };
+  const x509 = await loadX509();
+  const keys = await crypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    serialNumber: randomSerial(),
+    name: distinguishedName(request.commonName, []),
+    notBefore: new Date(request.nowMs - backdateMs),
+    notAfter: new Date(request.nowMs + request.validDays * dayMs),
+    signingAlgorithm,
+    keys,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return { certificate: toPem(certificate), key: await privateKeyPem(keys.privateKey) };
 }
 
 export async function issueCertificate(authority: KeyPair, request: CertificateRequest): Promise<KeyPair> {
@@ -43,15 +56,35 @@ export async function signCertificate(
   publicKey: string,
   request: CertificateRequest,
 ): Promise<string> {
-  const { notBeforeMs, notAfterMs } = validityOf(request);
-  const endMs = Math.min(notAfterMs, Date.parse(new X509Certificate(authority.certificate).validTo));
-  return writeLeaf({ ...request, notBeforeMs, notAfterMs: endMs, publicKey }, authority);
+  const x509 = await loadX509();
+  const issuer = new x509.X509Certificate(authority.certificate);
+  const signingKey = await importSigningKey(authority.key);
+  const names = [
+    ...(request.dnsNames ?? []).map((value) => ({ type: "dns" as const, value })),
+    ...(request.ipAddresses ?? []).map((value) => ({ type: "ip" as const, value })),
+  ];
+  const usages = request.usages.map((usage) =>
+    usage === "client" ? x509.ExtendedKeyUsage.clientAuth : x509.ExtendedKeyUsage.serverAuth,
+  );
+  const certificate = await x509.X509CertificateGenerator.create({
+    serialNumber: randomSerial(),
+    subject: distinguishedName(request.commonName, request.organizations ?? []),
+    issuer: issuer.subject,
+    notBefore: new Date(request.nowMs - backdateMs),
+    notAfter: new Date(Math.min(request.nowMs + request.validDays * dayMs, issuer.notAfter.getTime())),
+    signingAlgorithm,
+    publicKey: await importPublicKey(publicKey),
+    signingKey,
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension(usages),
+      await x509.AuthorityKeyIdentifierExtension.create(issuer),
+      ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
+    ],
+  });
+  return toPem(certificate);
 }
-
-const validityOf = ({ nowMs, validDays }: Pick<CertificateRequest, "nowMs" | "validDays">) => ({
-  notBeforeMs: nowMs - backdateMs,
-  notAfterMs: nowMs + validDays * dayMs,
-});
 
 /** A new P-256 key pair: PKCS #8 and SPKI, PEM. */
 export function createKey(): { readonly key: string; readonly publicKey: string } {
@@ -120,6 +153,11 @@ function isIpAddress(name: string): boolean {
   return /^[\d.]+$/.test(name) || name.includes(":");
 }
 
+/** A structured name, because the library reverses the order of a name that is given as text. */
+function distinguishedName(commonName: string, organizations: readonly string[]): Record<string, string[]>[] {
+  return [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
+}
+
 export async function privateKeyPem(key: CryptoKey): Promise<string> {
   const bytes = await crypto.subtle.exportKey("pkcs8", key);
   const lines =
@@ -127,4 +165,9 @@ export async function privateKeyPem(key: CryptoKey): Promise<string> {
       .toString("base64")
       .match(/.{1,64}/g) ?? [];
   return `-----BEGIN PRIVATE KEY-----\n${lines.join("\n")}\n-----END PRIVATE KEY-----\n`;
+}
+
+function importPublicKey(pem: string): Promise<CryptoKey> {
+  const der = createPublicKey(pem).export({ type: "spki", format: "der" });
+  return crypto.subtle.importKey("spki", new Uint8Array(der), signingAlgorithm, true, ["verify"]);
 }
