@@ -20,10 +20,11 @@ describe.skipIf(obstacle !== undefined)("a careless administrator of one server"
 
   beforeAll(async () => {
     await first.start();
+    // Before the others join: a simulated pod would restart with the server that the tests stop.
+    cluster = await AttackedCluster.of(first);
     const token = (await first.cli(["token", "create", "--uses", "2"])).stdout.trim();
     await second.join("127.0.0.1", token);
     await third.join("127.0.0.1", token);
-    cluster = await AttackedCluster.of(first);
   }, 240_000);
   afterAll(async () => {
     for (const each of [third, second, first]) await each[Symbol.asyncDispose]();
