@@ -206,5 +206,18 @@ async function startWeb(agent: Agent<Machine>, directory: string): Promise<strin
   const service = JSON.parse(await agent.run(["get", "service", "web", "-o", "json"])) as {
     spec: { clusterIP: string };
   };
+  await bothAnswer(service.spec.clusterIP);
   return service.spec.clusterIP;
+}
+
+/** Pods without a probe are ready before they listen. */
+async function bothAnswer(address: string): Promise<void> {
+  const pods = new Set<string>();
+  const signal = AbortSignal.timeout(120_000);
+  while (pods.size < 2) {
+    signal.throwIfAborted();
+    const init = { headers: { connection: "close" }, keepalive: false, signal };
+    const response = await fetch(`http://${address}/`, init).catch(() => Bun.sleep(50));
+    if (response) pods.add(((await response.json()) as { readonly pod: string }).pod);
+  }
 }
