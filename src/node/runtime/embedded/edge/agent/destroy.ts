@@ -52,10 +52,12 @@ export async function destroyEmbeddedRuntime(
     await sandbox.end();
     await sandbox.dispose();
   }
-  await retireShim(paths);
+  // A user who is not root cannot see the folder, and has started no shim.
+  const hasRun = existsSync(paths.runDirectory);
+  if (hasRun) await retireShim(paths);
   rmSync(sandboxesPath(paths), { recursive: true, force: true });
   rmSync(containersPath(paths), { recursive: true, force: true });
-  if (existsSync(paths.runDirectory)) {
+  if (hasRun) {
     releaseBinary(paths.runDirectory);
     rmSync(paths.runDirectory, { recursive: true, force: true });
   }
