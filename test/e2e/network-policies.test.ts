@@ -94,7 +94,7 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     const [server, other] = segment.machines.map(({ address }) => `http://${address}:${port}/passwd`);
     const get = async (url: string) => (await run(["curl", "-sS", "-m", "1", "-o", "/dev/null", url])).code === 0;
     const inside = segment.machines[1]!.inside(["curl", "-sS", "-m", "5", `http://${webIp}:8080/passwd`]);
-    expect((await run(inside)).stdout).toContain("root:");
+    await eventually("the other node reaches the pod", async () => (await run(inside)).stdout.includes("root:"));
     expect([await get(server!), await get(other!)]).toEqual([false, false]);
     await apply("friends", { podSelector: { matchLabels: web }, ingress: [{ ports: [{ port: "http" }] }] });
     await eventually("both node ports are open", async () => (await get(server!)) && (await get(other!)));

@@ -19,14 +19,22 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     await cluster?.[Symbol.asyncDispose]();
   }, 60_000);
 
+  /** Returns the log: `kubectl run --attach` misses what a container prints before the client is attached. */
+  const runInPod = async (...command: readonly string[]) => {
+    await cluster.must(["run", "client", "--image", busyboxImage, "--restart=Never", "--", ...command]);
+    await cluster.must(["wait", "pod/client", "--for=jsonpath={.status.containerStatuses[0].state.terminated}"]);
+    const reason = await cluster.must(["get", "pod/client", "-o", "jsonpath={..terminated.reason}"]);
+    const log = await cluster.must(["logs", "client"]);
+    await cluster.must(["delete", "pod/client"]);
+    if (reason !== "Completed") throw new Error(`${command.join(" ")} failed: ${log}`);
+    return log;
+  };
+
   test("kube-dns names the address of DNS, which works while the Service is edited and deleted", async () => {
     const address = () =>
       cluster.must(["get", "service/kube-dns", "-n", "kube-system", "-o", "jsonpath={.spec.clusterIP}"]);
-    const ask = async (name: string) => {
-      const command = ["sh", "-c", `nslookup kubernetes.default.svc.cluster.local && nslookup ${name}`];
-      const options = ["--image", busyboxImage, "--restart=Never", "--rm", "--attach", "--quiet"];
-      return cluster.must(["run", "client", ...options, "--", ...command]);
-    };
+    const ask = (name: string) =>
+      runInPod("sh", "-c", `nslookup kubernetes.default.svc.cluster.local && nslookup ${name}`);
     expect(await address()).toBe("10.43.0.10");
     expect(await ask("kube-dns.kube-system.svc.cluster.local")).toContain("Address: 10.43.0.10");
     await cluster.must(["set", "selector", "service/kube-dns", "-n", "kube-system", "app=none"]);
@@ -90,11 +98,7 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
 
   const apply = (...objects: readonly object[]) =>
     cluster.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
-  /** From a pod. */
-  const fetchInside = (url: string) => {
-    const options = ["--image", busyboxImage, "--restart=Never", "--rm", "--attach", "--quiet"];
-    return cluster.must(["run", "client", ...options, "--", "wget", "-qO-", url]);
-  };
+  const fetchInside = (url: string) => runInPod("wget", "-qO-", url);
 
   test("a deleted pod serves on while the Service has no other", async () => {
     await cluster.must([
