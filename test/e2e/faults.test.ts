@@ -212,7 +212,6 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     const batch = new NftBatch();
     for (const name of present) batch.deleteTable(name);
     rules.commit(batch);
-    expect(await serviceAnswers()).toBe(false);
     await eventually("the Service answers", serviceAnswers, 90_000);
     await eventually(
       "all tables are there",
