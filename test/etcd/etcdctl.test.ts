@@ -175,8 +175,8 @@ describe.skipIf(etcdctl === undefined)("etcdctl", () => {
     expect(id).toBeDefined();
     expect(await run(["put", "a", "1", "--lease", id!])).toBe("OK");
     expect(await run(["lease", "list"])).toBe(`found 1 leases\n${id}`);
-    expect(await run(["lease", "timetolive", id!, "--keys"])).toBe(
-      `lease ${id} granted with TTL(30s), remaining(30s), attached keys([a])`,
+    expect(await run(["lease", "timetolive", id!, "--keys"])).toMatch(
+      new RegExp(String.raw`^lease ${id} granted with TTL\(30s\), remaining\([1-3]?\ds\), attached keys\(\[a\]\)$`),
     );
     expect(await run(["lease", "keep-alive", "--once", id!])).toBe(`lease ${id} keepalived with TTL(30)`);
     expect(await run(["lease", "revoke", id!])).toBe(`lease ${id} revoked`);
