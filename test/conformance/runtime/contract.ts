@@ -651,7 +651,9 @@ export function runtimeContract(
 
     check("out of memory is told apart", "real", async ({ runtime, run }) => {
       const { containerId } = await run({
-        command: ["sh", "-c", "tail /dev/zero"],
+        // containerd begins to watch the memory after the start, and would miss an earlier kill.
+        command: ["sh", "-c", "read x; exec tail /dev/zero"],
+        stdin: true,
         resources: {
           cpuShares: 128,
           cpuQuotaUs: 0,
@@ -661,6 +663,8 @@ export function runtimeContract(
           pidsLimit: 0,
         },
       });
+      const session = await runtime.attach(containerId, { stdin: true, tty: false });
+      await session.writeStdin(Buffer.from("now\n"));
       expect(await untilExited(runtime, containerId)).toMatchObject({ reason: "OOMKilled", exitCode: 137 });
     });
 
