@@ -19,7 +19,7 @@ export class HostClaims {
     this.#ownerOfIngresses = ownerOfIngresses;
   }
 
-  /** Returns whom the host belongs to, or undefined if the route gets it. */
+  /** Returns the Gateway or Ingress that owns `host`, as words for a message. Undefined if `route` may serve `host`. */
   claim(host: string, gateway: Gateway, route: GatewayRoute, hasOwnAddress: boolean): string | undefined {
     if (host === "") return undefined;
     const rival = hasOwnAddress ? undefined : this.#claimShared(host, gateway, route);
