@@ -2,10 +2,12 @@
 import { existsSync, mkdirSync, statSync } from "node:fs";
 import { version } from "../package.json";
 import { run } from "./run.ts";
+import { buildSites, sitesFolder } from "./sites.ts";
 
 const started = performance.now();
 mkdirSync("dist", { recursive: true });
 if (existsSync("scripts/build-descriptions.ts")) await must(["bun", "scripts/build-descriptions.ts"]);
+await buildSites();
 await must([
   "bun",
   "build",
@@ -17,6 +19,7 @@ await must([
   "--no-compile-autoload-bunfig",
   `--define=KUBUN_VERSION=${JSON.stringify(version)}`,
   `--define=KUBUN_COMMIT=${JSON.stringify(await commit())}`,
+  `--asset=${sitesFolder}`,
   "--outfile=dist/agent",
   "cmd/agent/main.ts",
   // Each thread needs its own entry file, see startThread.

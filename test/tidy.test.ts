@@ -8,6 +8,7 @@ import { posix } from "node:path";
 const layers: Record<string, readonly string[]> = {
   "lib/base": [],
   "lib/pack": [],
+  "lib/sites": [],
   "lib/acme": ["lib/base"],
   "lib/http": ["lib/base"],
   "lib/log-file": ["lib/base"],
@@ -35,7 +36,7 @@ const layers: Record<string, readonly string[]> = {
   "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/base"],
   apiserver: [
     ...["apiserver/encryption", "api/crd", "api/policies", "api/routing", "api/cel", "api", "store/mvcc", "lib/base"],
-    ...["lib/log-file", "lib/pki"],
+    ...["lib/log-file", "lib/pki", "lib/sites"],
   ],
 
   "control/controllers": ["api/client", "api/crd", "api/policies", "api/routing", "api", "lib/acme", "lib/base"],
@@ -108,6 +109,7 @@ const edges: readonly string[] = [
   "lib/base/{crc32,edge,reopen-listener}.ts",
   "lib/netlink/**",
   "lib/pki/**",
+  "lib/sites/edge.ts",
   "node/images/edge.ts",
   "store/history/archive/**",
 ];

@@ -25,6 +25,7 @@ import type { Metrics } from "./metrics.ts";
 import { timeLimit, type TimeLimit, wishedTimeoutMs } from "./time-limit.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";
 import type { Limits } from "./limits.ts";
+import { serveSites, type Sites } from "./sites.ts";
 
 export type Link = (context: RequestContext, next: Handler) => Promise<Response>;
 
@@ -33,6 +34,7 @@ export interface ChainOptions {
   readonly limits: Limits;
   readonly metrics: Metrics;
   readonly audit: AuditLinks;
+  readonly sites: Sites;
   readonly credentials: Credentials;
   readonly isAccepted: IsAccepted;
   readonly authorizer: Authorizer;
@@ -48,6 +50,7 @@ export function chain(options: ChainOptions): readonly Link[] {
     setHeaders,
     answerErrors(options.world.log, options.metrics),
     countRequest(options.world, options.metrics),
+    serveSites(options.sites),
     options.audit.auditResponse,
     refuseWhenClosing(options.isOpen),
     readRequestInfo,

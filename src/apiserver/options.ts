@@ -11,6 +11,7 @@ import type { Transport } from "./edge/http-transport.ts";
 import type { Helper } from "./large/large-objects.ts";
 import type { Limits } from "./limits.ts";
 import type { FieldTracking } from "./registry/field-owners.ts";
+import type { Sites } from "./sites.ts";
 import type {
   CertificateUser,
   ExtensionRequest,
@@ -43,6 +44,8 @@ export interface ApiServerOptions {
   readonly isOneOfSeveral?: boolean;
   /** Handles paths below `/kubun/`, which are authorized like all others. */
   readonly extension?: (request: ExtensionRequest) => Promise<Response>;
+  /** Static sites, which are served without credentials. */
+  readonly sites?: Sites;
   /** Default: `defaultAccess`. */
   readonly access?: AccessSettings;
   readonly version: VersionInfo;

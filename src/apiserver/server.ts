@@ -135,6 +135,7 @@ function createHandlers(
   };
   const chainOptions = {
     ...{ world, limits, metrics, authorizer, flowControl, credentials },
+    sites: options.sites ?? new Map(),
     isAccepted: parts.isAccepted,
     countOf: ({ group, resource }: { readonly group: string; readonly resource: string }) =>
       objects.resource({ group, resource })?.size ?? 0,

@@ -31,6 +31,7 @@ import { startAudit } from "./audit.ts";
 import { leaderComponents } from "./components.ts";
 import { nodeMetrics } from "./metrics.ts";
 import { NodeRecordWatcher } from "./node-record-watcher.ts";
+import { builtSites } from "./sites.ts";
 
 export async function startApiServer(context: Omit<ServerContext, "apiServer" | "backups">): Promise<ApiServer> {
   const { config, paths, world, node, store, past, encryption, certificates, pki, addresses, parts } = context;
@@ -83,6 +84,7 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
     advertise: { addresses: [addresses.advertise], port: config.apiPort },
     isOneOfSeveral: true,
     extension: clusterApi,
+    ...(config.disabled.has("web") ? {} : { sites: builtSites() }),
     version: versionInfo,
     kubelet: createKubeletConnector(kubeletClientTls(pki)),
     isAccepted: (user) => isAccepted(store.storage, user),

@@ -75,6 +75,10 @@ export function startThread(entry: `src/${string}.ts`): Worker {
 
 const compiledRoot = "/$bunfs/root/";
 
+/** The path of a folder that the build embeds in the binary. Without a binary, that of the folder below `dist`. */
+export const builtPath = (name: string): string =>
+  Bun.main.startsWith(compiledRoot) ? compiledRoot + name : `${import.meta.dir}/../../../dist/${name}`;
+
 /** How many files and connections this process may have open. */
 export function openFilesMax(): number {
   const [, max] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];

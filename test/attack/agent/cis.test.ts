@@ -75,7 +75,7 @@ describe.skipIf(obstacle !== undefined)("CIS benchmark", () => {
     expect(statSync(node.kubeconfig).mode & 0o777).toBe(0o600);
   });
 
-  test("1.2.1, 4.2.1 without an identity there is only health and version", async () => {
+  test("1.2.1, 4.2.1 without an identity there is only health, version and static files", async () => {
     for (const path of ["/livez", "/readyz", "/version"]) expect((await cluster.fetch(path)).status).toBe(200);
     await cluster.refuses(403, () => cluster.fetch("/api/v1/namespaces"));
     await cluster.refuses(403, () => cluster.fetch("/metrics"));

@@ -1,0 +1,25 @@
+/** The link that answers requests for static sites. Sites hold no data of the cluster, so they need no credentials. */
+import type { ServeSite } from "../lib/sites/edge.ts";
+import type { Handler, RequestContext } from "./context.ts";
+
+/** By the first segment of their paths. The first site is the home page. */
+export type Sites = ReadonlyMap<string, ServeSite>;
+
+export function serveSites(sites: Sites): (context: RequestContext, next: Handler) => Promise<Response> {
+  const [home] = sites.keys();
+  return (context, next) => {
+    const { request, url } = context;
+    const serve = sites.get(url.pathname.split("/", 2)[1]!);
+    if (serve) return serve(request, url).then((response) => response ?? next(context));
+    if (home === undefined || !isVisitor(context)) return next(context);
+    return Promise.resolve(new Response(null, { status: 302, headers: { location: `/${home}/` } }));
+  };
+}
+
+/** A browser without credentials that asks for `/`. Other clients get the list of paths, as upstream. */
+const isVisitor = ({ url, request: { method, headers }, connectionUser }: RequestContext): boolean =>
+  url.pathname === "/" &&
+  method === "GET" &&
+  connectionUser === undefined &&
+  !headers.has("authorization") &&
+  (headers.get("accept") ?? "").includes("text/html");
