@@ -56,6 +56,7 @@ async function downloadTools(files: readonly string[]): Promise<void> {
     await ensureTool(tool).catch(missing(tool));
   }
   for (const program of goPrograms.filter(isNamed)) await ensureGoProgram(program).catch(missing(program));
+  if (source.includes("support/browser.ts")) await ensureTool("chromium").catch(missing("chromium"));
   if (isNamed("python")) await ensurePythonClients().catch(missing("python"));
   const noDocker = isNamed("docker") ? await ensureDocker() : undefined;
   if (noDocker) console.log(`docker is not to be had: ${noDocker}`);

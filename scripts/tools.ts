@@ -9,12 +9,16 @@ const cache = resolve(import.meta.dir, "..", ".cache", "tools");
 interface Tool {
   readonly packages: readonly string[];
   readonly suite?: string;
+  /** The program needs libraries that a fresh machine lacks. */
+  readonly withDependencies?: boolean;
   /** Path of the program in the unpacked package. */
   readonly binary: string;
 }
 
 /** As in the names of folders for libraries. */
-const debianArchitecture = { x64: "x86_64-linux-gnu", arm64: "aarch64-linux-gnu" }[process.arch as "x64" | "arm64"];
+export const debianArchitecture = { x64: "x86_64-linux-gnu", arm64: "aarch64-linux-gnu" }[
+  process.arch as "x64" | "arm64"
+];
 
 const tools = {
   kubectl: { packages: ["kubectl"], suite: "sid", binary: "usr/bin/kubectl" },
@@ -25,6 +29,11 @@ const tools = {
   go: { packages: ["golang-1.26-go", "golang-1.26-src"], suite: "sid", binary: "usr/lib/go-1.26/bin/go" },
   faketime: { packages: ["libfaketime"], binary: `usr/lib/${debianArchitecture}/faketime/libfaketimeMT.so.1` },
   containerd: { packages: ["containerd", "runc"], binary: "usr/bin/containerd" },
+  chromium: {
+    packages: ["chromium-headless-shell", "fonts-inter", "fonts-nanum", "fonts-dejavu-core"],
+    withDependencies: true,
+    binary: "usr/lib/chromium/chromium-headless-shell",
+  },
   crun: { packages: ["crun"], binary: "usr/bin/crun" },
 } as const satisfies Record<string, Tool>;
 
@@ -36,6 +45,7 @@ export async function ensureTool(name: ToolName): Promise<string> {
   const root = await unpackDebianPackages({
     packages: tool.packages,
     ...(tool.suite ? { suite: tool.suite } : {}),
+    withDependencies: tool.withDependencies ?? false,
     into: join(cache, name),
   });
   const path = join(root, tool.binary);

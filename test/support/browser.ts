@@ -1,0 +1,56 @@
+/** Debian's Chromium, driven by Playwright, and the accessibility rules of axe. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import axe from "axe-core";
+import { type Browser, chromium, type Page } from "playwright-core";
+import { debianArchitecture, ensureTool } from "../../scripts/tools.ts";
+
+export type { Browser, Page };
+
+/** Path of Chromium. Downloads it if necessary; if that fails, prints why and resolves with undefined. */
+export function findChromium(): Promise<string | undefined> {
+  return ensureTool("chromium").catch((error: Error) => {
+    console.log(`tests with a browser skipped: ${error.message.split("\n")[0]}`);
+    return undefined;
+  });
+}
+
+/** `executablePath` comes from `findChromium`. The browser has the same fonts on every machine. */
+export function launchBrowser(executablePath: string): Promise<Browser> {
+  const root = resolve(executablePath, "../../../..");
+  const folders = ["lib", "usr/lib"].map((folder) => join(folder, debianArchitecture));
+  // The machine's libraries come first, because its libc must match its loader.
+  const libraries = ["/", root].flatMap((base) =>
+    folders.flatMap((folder) => [join(base, folder), join(base, folder, "pulseaudio")]),
+  );
+  const fonts = join(mkdtempSync(join(tmpdir(), "kubun-fonts-")), "fonts.conf");
+  writeFileSync(fonts, fontConfiguration(root));
+  process.once("exit", () => rmSync(dirname(fonts), { recursive: true, force: true }));
+  return chromium.launch({
+    executablePath,
+    env: { ...process.env, LD_LIBRARY_PATH: libraries.join(":"), FONTCONFIG_FILE: fonts },
+    args: ["--disable-gpu", "--font-render-hinting=none", "--disable-lcd-text"],
+  });
+}
+
+function fontConfiguration(root: string): string {
+  const families = { "system-ui": "Inter", "sans-serif": "Inter", sans: "Inter", monospace: "DejaVu Sans Mono" };
+  const aliases = Object.entries(families).map(
+    ([generic, family]) => `<alias><family>${generic}</family><prefer><family>${family}</family></prefer></alias>`,
+  );
+  const folders = `<dir>${root}/usr/share/fonts</dir><cachedir>${root}/var/cache/fontconfig</cachedir>`;
+  return `<fontconfig>${folders}${aliases.join("")}</fontconfig>`;
+}
+
+/** One line for each element of the page that breaks a rule of WCAG 2.2 AA or a best practice of axe. */
+export async function accessibilityViolations(page: Page): Promise<readonly string[]> {
+  // Unlike a script element, `evaluate` is not subject to the page's Content-Security-Policy.
+  if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
+  const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
+  const options = JSON.stringify({ runOnly: tags, resultTypes: ["violations"], preload: false });
+  const violations = await page.evaluate<axe.Result[]>(`axe.run(${options}).then((result) => result.violations)`);
+  return violations.flatMap(({ id, nodes }) =>
+    nodes.map(({ target, failureSummary }) => `${id} at ${target.join(" ")}: ${failureSummary}`),
+  );
+}
