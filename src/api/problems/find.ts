@@ -1,0 +1,65 @@
+/** Derives the problems of a cluster from its objects. The time is linear in the number of objects. */
+import { parseTime } from "../meta/time.ts";
+import type { Event } from "../types/core.v1.ts";
+import { type Finding, lastSeen, type Problem, type Rule, type RuleContext } from "./problem.ts";
+import { certificateProblems, extensionProblems, nodeProblems, storeProblems } from "./rules/cluster.ts";
+import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
+import { podProblems } from "./rules/pods.ts";
+import { claimProblems, deletionProblems } from "./rules/storage.ts";
+import { creationProblems, jobProblems, rolloutProblems } from "./rules/workloads.ts";
+import type { ClusterState } from "./state.ts";
+
+/** Causes come before their effects, and the result keeps this order within a severity. */
+const rules: readonly Rule[] = [
+  storeProblems,
+  nodeProblems,
+  certificateProblems,
+  extensionProblems,
+  claimProblems,
+  creationProblems,
+  podProblems,
+  rolloutProblems,
+  jobProblems,
+  serviceProblems,
+  ingressProblems,
+  ingressCertificateProblems,
+  deletionProblems,
+];
+
+export interface Observation {
+  readonly nowMs: number;
+  /** How long an object may be pending, starting or unready before that is a problem. Default: 30 s. */
+  readonly patienceMs?: number;
+}
+
+/** Critical problems come first. */
+export function findProblems(state: ClusterState, observation: Observation): readonly Problem[] {
+  const context = contextOf(state, observation);
+  const problems = new Map<string, Problem>();
+  for (const rule of rules) {
+    for (const problem of Array.from(rule(state, context), problemOf).sort(byAge)) problems.set(problem.id, problem);
+  }
+  const rank = ({ severity }: Problem) => (severity === "critical" ? 0 : 1);
+  return [...problems.values()].sort((a, b) => rank(a) - rank(b));
+}
+
+function problemOf({ part, parameters = {}, ...finding }: Finding): Problem {
+  const { kind, namespace = "", name } = finding.object;
+  return { id: [finding.code, kind, namespace, name, ...(part ? [part] : [])].join("/"), ...finding, parameters };
+}
+
+function byAge(a: Problem, b: Problem): number {
+  return (parseTime(a.since) ?? 0) - (parseTime(b.since) ?? 0) || (a.id < b.id ? -1 : 1);
+}
+
+function contextOf({ events = [] }: ClusterState, { nowMs, patienceMs = 30_000 }: Observation): RuleContext {
+  const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));
+  const warnings = new Map<string | undefined, Event>();
+  for (const event of events) {
+    const uid = event.involvedObject?.uid;
+    if (event.type !== "Warning" || uid === undefined) continue;
+    const known = warnings.get(uid);
+    if (!known || ageMs(lastSeen(event)) <= ageMs(lastSeen(known))) warnings.set(uid, event);
+  }
+  return { ageMs, isOverdue: (time) => ageMs(time) >= patienceMs, warningOf: ({ uid }) => warnings.get(uid) };
+}

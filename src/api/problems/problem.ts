@@ -1,0 +1,66 @@
+/** What a problem consists of, and what rules get to find one. */
+import type { Event } from "../types/core.v1.ts";
+import type { ObjectMeta } from "../types/meta.v1.ts";
+import type { ClusterState } from "./state.ts";
+import type { ProblemCode } from "./texts.ts";
+
+export interface Problem {
+  /** Unique in a list, and the same as long as the problem lasts. */
+  readonly id: string;
+  readonly code: ProblemCode;
+  /** `critical`: something does not work at all, or data is at risk. */
+  readonly severity: "critical" | "warning";
+  /** For pods their workload, such as the Deployment. */
+  readonly object: ProblemObject;
+  /** RFC 3339. Absent if no object records it. */
+  readonly since?: string | undefined;
+  /** The values for the placeholders of the texts. */
+  readonly parameters: Readonly<Record<string, string | number>>;
+  /** A message of the scheduler, a kubelet or a controller, in English. It can contain text that a user has written. */
+  readonly detail?: string | undefined;
+  /** The pods that have this problem, and the first names. They are in the namespace of `object`. */
+  readonly pods?: { readonly count: number; readonly names: readonly string[] };
+  /** The next command to type. */
+  readonly command?: string;
+}
+
+export interface ProblemObject {
+  readonly kind: string;
+  readonly name: string;
+  readonly namespace?: string;
+}
+
+export interface Finding extends Omit<Problem, "id" | "parameters"> {
+  readonly parameters?: Problem["parameters"];
+  /** Tells apart the problems of one object that have the same code. */
+  readonly part?: string | undefined;
+}
+
+export type Rule = (state: ClusterState, context: RuleContext) => Iterable<Finding>;
+
+export interface RuleContext {
+  /** Milliseconds since a time of an object. 0 if the time is absent. */
+  ageMs(time: string | undefined): number;
+  /** True if a state that began at `time` has lasted too long to be an ordinary delay. */
+  isOverdue(time: string | undefined): boolean;
+  /** The newest Warning about an object. */
+  warningOf(metadata: ObjectMeta): Event | undefined;
+}
+
+export function objectOf(kind: string, { name = "", namespace }: ObjectMeta): ProblemObject {
+  return { kind, name, ...(namespace ? { namespace } : {}) };
+}
+
+/** `agent WORDS`, in the namespace of `object`. */
+export function commandFor({ namespace }: ProblemObject, words: string): string {
+  return `agent ${words}${namespace && namespace !== "default" ? ` -n ${namespace}` : ""}`;
+}
+
+/** The fields `object` and `command` of a finding about which `agent describe` tells more. */
+export function described(kind: string, metadata: ObjectMeta): Pick<Finding, "object" | "command"> {
+  const object = objectOf(kind, metadata);
+  return { object, command: commandFor(object, `describe ${kind.toLowerCase()}/${object.name}`) };
+}
+
+export const lastSeen = (event: Event): string | undefined =>
+  event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;

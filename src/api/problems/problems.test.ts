@@ -1,0 +1,208 @@
+import { describe, expect, test } from "bun:test";
+import { resources } from "../index.ts";
+import {
+  type ClusterState,
+  explainProblem,
+  findProblems,
+  type Problem,
+  problemSources,
+  problemTexts,
+} from "./index.ts";
+
+const nowMs = Date.parse("2026-06-01T12:00:00Z");
+const ago = (seconds: number) => new Date(nowMs - seconds * 1000).toISOString();
+const old = ago(3600);
+const meta = (name: string, more: object = {}) => ({
+  metadata: { name, namespace: "shop", uid: name, creationTimestamp: old, ...more },
+});
+const condition = (type: string, status: string, more: object = {}) => ({
+  type,
+  status,
+  lastTransitionTime: old,
+  ...more,
+});
+const ofWeb = {
+  labels: { app: "web", "pod-template-hash": "abc" },
+  ownerReferences: [{ kind: "ReplicaSet", name: "web-abc", controller: true }],
+};
+
+function pod(name: string, container: object, { ready = false, phase = "Running", metadata = {}, spec = {} } = {}) {
+  const limits = { memory: "64Mi" };
+  return {
+    ...meta(name, { ...ofWeb, ...metadata }),
+    spec: { nodeName: "n1", containers: [{ name: "app", image: "web:1", resources: { limits } }], ...spec },
+    status: {
+      phase,
+      conditions: [condition("Ready", ready ? "True" : "False")],
+      containerStatuses: [{ name: "app", ready, ...container }],
+    },
+  };
+}
+const running = { state: { running: {} } };
+const healthy = (name: string) => pod(name, running, { ready: true });
+const waiting = (reason: string) => ({ state: { waiting: { reason } } });
+const ended = (exitCode: number, reason: string, secondsAgo = 5) => ({
+  lastState: { terminated: { exitCode, reason, finishedAt: ago(secondsAgo) } },
+  restartCount: 4,
+});
+const crashing = { ...waiting("CrashLoopBackOff"), ...ended(1, "Error") };
+const node = (...conditions: object[]) => ({ metadata: { name: "n1" }, status: { conditions } });
+const event = (uid: string, reason: string, secondsAgo = 5, type = "Warning") => ({
+  ...meta("event"),
+  ...{ involvedObject: { uid }, type, reason, message: `${reason} of ${uid}`, lastTimestamp: ago(secondsAgo) },
+});
+const service = (spec: object) => ({ ...meta("web"), spec });
+const ingress = (metadata: object = {}, tls: object[] = []) => ({
+  ...meta("web", metadata),
+  spec: {
+    tls,
+    rules: [{ host: "a.test", http: { paths: [{ backend: { service: { name: "web", port: { number: 80 } } } }] } }],
+  },
+});
+const job = (name: string, type: string, secondsAgo: number) => ({
+  ...meta(name, { ownerReferences: [{ kind: "CronJob", name: "nightly", controller: true }] }),
+  status: { conditions: [condition(type, "True", { lastTransitionTime: ago(secondsAgo) })] },
+});
+const deployment = (...conditions: object[]) => ({ ...meta("web"), status: { conditions } });
+const claim = (phase: string, spec: object) => ({ ...meta("data"), spec, status: { phase } });
+const voter = (name: string, more: object = {}) => ({ name, role: "voter", ...more });
+const leader = { name: "a", role: "leader" };
+const certificates = (reason: string) => ({ certificates: { warnings: [{ node: "n1", reason, message: "m" }] } });
+
+const find = (state: object): readonly Problem[] => findProblems(state as ClusterState, { nowMs });
+
+const examples: Record<keyof typeof problemTexts, object> = {
+  StoreWithoutLeader: { members: [voter("a"), voter("b"), voter("c")] },
+  MemberDown: { members: [leader, voter("b"), voter("c", { isActive: false })] },
+  MemberLostWrites: { members: [leader, voter("b", { lostEntries: 3 })] },
+  NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
+  NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
+  NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },
+  NodeDiskPressure: { nodes: [node(condition("Ready", "True"), condition("DiskPressure", "True"))] },
+  NodePidPressure: { nodes: [node(condition("Ready", "True"), condition("PIDPressure", "True"))] },
+  CertificateEnds: certificates("CertificateEnds"),
+  CertificateRenewalFailed: certificates("CertificateRenewalFailed"),
+  CertificateNotYetValid: certificates("CertificateNotYetValid"),
+  AuthorityEnds: certificates("AuthorityEnds"),
+  ExtensionUnavailable: { apiServices: [{ ...meta("v1.x"), spec: { service: {} } }] },
+  ClaimNotBound: {
+    persistentVolumeClaims: [claim("Pending", { storageClassName: "x" })],
+    events: [event("data", "ProvisioningFailed")],
+  },
+  ClaimLost: { persistentVolumeClaims: [claim("Lost", { volumeName: "v" })] },
+  PodsNotCreated: { statefulSets: [meta("db")], events: [event("db", "FailedCreate")] },
+  PodUnschedulable: { pods: [pod("a", {}, { phase: "Pending", spec: { nodeName: undefined } })] },
+  ImageNotPulled: { pods: [pod("a", waiting("ImagePullBackOff"))] },
+  ContainerConfigInvalid: { pods: [pod("a", waiting("CreateContainerConfigError"))] },
+  ContainerNotStarted: { pods: [pod("a", { ...crashing, ...ended(128, "StartError") })] },
+  PodOutOfMemory: { pods: [pod("a", { ...running, ...ended(137, "OOMKilled") }, { ready: true })] },
+  PodCrashing: { pods: [pod("a", crashing)], services: [service({ selector: { app: "web" } })] },
+  PodExiting: { pods: [pod("a", { ...crashing, ...ended(0, "Completed") })] },
+  PodFailed: { pods: [pod("a", {}, { phase: "Failed", metadata: { ownerReferences: [] } })] },
+  PodNotStarted: { pods: [pod("a", waiting("ContainerCreating"), { phase: "Pending" })] },
+  PodNotReady: { pods: [pod("a", running)] },
+  RolloutStuck: {
+    deployments: [deployment(condition("Progressing", "False", { reason: "ProgressDeadlineExceeded" }))],
+  },
+  JobFailed: { jobs: [job("n-2", "Failed", 10), job("n-1", "Complete", 20), job("n-0", "Failed", 30)] },
+  ServiceWithoutEndpoints: { services: [service({ selector: { app: "web", tier: "x" } })], pods: [healthy("a")] },
+  ServicePortUnknown: {
+    services: [service({ selector: { app: "web" }, ports: [{ targetPort: "http" }] })],
+    pods: [healthy("a")],
+  },
+  ServiceWithoutAddress: { services: [service({ type: "LoadBalancer" })] },
+  IngressServiceMissing: { ingresses: [ingress()], services: [] },
+  IngressPortMissing: { ingresses: [ingress()], services: [service({ ports: [{ port: 8080 }] })] },
+  IngressHostTaken: { ingresses: [ingress(), ingress({ namespace: "first", creationTimestamp: ago(9000) })] },
+  IngressSecretMissing: { ingresses: [ingress({}, [{ secretName: "tls" }])], secrets: [] },
+  IngressCertificateFailed: {
+    ingresses: [ingress()],
+    ingressEvents: [event("web", "CertificateFailed"), event("web", "CertificateIssued", 5, "Normal")],
+  },
+  PodStuckTerminating: { pods: [pod("a", running, { metadata: { deletionTimestamp: old } })] },
+  StuckTerminating: {
+    namespaces: [{ ...meta("shop", { deletionTimestamp: old }), spec: { finalizers: ["kubernetes"] } }],
+  },
+};
+
+describe("each example has exactly its problem, with a value for each placeholder", () => {
+  test.each(Object.entries(examples))("%s", (code, state) => {
+    const problems = find(state);
+    expect(problems.map((each): string => each.code)).toEqual([code]);
+    expect(Object.values(explainProblem(problems[0]!)).join()).not.toContain("{");
+  });
+});
+
+describe("no problem", () => {
+  const young = { creationTimestamp: ago(5) };
+  const finished = { state: { terminated: { exitCode: 0 } }, restartCount: 1 };
+  test.each(
+    Object.entries({
+      "a new pod without a node": { pods: [pod("a", {}, { metadata: young, spec: { nodeName: undefined } })] },
+      "a crash of long ago": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
+      "a single crash": { pods: [pod("a", { ...running, ...ended(1, "Error"), restartCount: 1 }, { ready: true })] },
+      "a container that may end": { pods: [pod("a", finished, { ready: true, spec: { restartPolicy: "OnFailure" } })] },
+      "an evicted pod that was replaced": { pods: [pod("a", {}, { phase: "Failed" })] },
+      "a pod that was just deleted": { pods: [pod("a", crashing, { metadata: { deletionTimestamp: ago(5) } })] },
+      "a CronJob that has recovered": { jobs: [job("n-1", "Failed", 20), job("n-2", "Complete", 10)] },
+      "a claim that waits for a pod": { persistentVolumeClaims: [claim("Pending", { storageClassName: "local" })] },
+      "an Event whose cause is gone": {
+        statefulSets: [{ ...meta("db"), status: { replicas: 1 } }],
+        events: [event("db", "FailedCreate")],
+      },
+      "a certificate that came later": {
+        ingresses: [ingress()],
+        ingressEvents: [event("web", "CertificateIssued", 5, "Normal"), event("web", "CertificateFailed", 60)],
+      },
+      "a workload that is scaled to zero": {
+        pods: [],
+        services: [service({ selector: { app: "web" } })],
+        deployments: [{ ...meta("web"), spec: { replicas: 0, template: { metadata: { labels: { app: "web" } } } } }],
+      },
+      "pods that the user cannot read": { services: [service({ selector: { app: "web" } })] },
+      "Services and Secrets that the user cannot read": { ingresses: [ingress({}, [{ secretName: "tls" }])] },
+    }),
+  )("%s", (_, state) => expect(find(state)).toEqual([]));
+});
+
+test("pods of a workload with the same cause are one problem, which is critical if no pod is ready", () => {
+  const pods = Array.from({ length: 10_000 }, (_, index) => pod(`web-${10_000 + index}`, crashing)).reverse();
+  expect(find({ pods })).toEqual([
+    {
+      id: "PodCrashing/Deployment/shop/web/app",
+      code: "PodCrashing",
+      severity: "critical",
+      object: { kind: "Deployment", namespace: "shop", name: "web" },
+      since: old,
+      parameters: { container: "app", exitCode: 1, restarts: 4 },
+      pods: { count: 10_000, names: ["web-10000", "web-10001", "web-10002", "web-10003", "web-10004"] },
+      command: "agent logs web-10000 -c app -n shop",
+    },
+  ]);
+  expect(find({ pods: [...pods, healthy("ok")] })).toMatchObject([{ severity: "warning" }]);
+});
+
+test("critical problems come first, and the newest Warning explains a state", () => {
+  const events = [event("a", "Unhealthy", 5), event("a", "FailedMount", 50), event("a", "Started", 1, "Normal")];
+  expect(find({ ...examples.NodeDiskPressure, ...examples.PodNotReady, events })).toMatchObject([
+    { code: "PodNotReady", detail: "Unhealthy of a" },
+    { code: "NodeDiskPressure" },
+  ]);
+});
+
+test("a bundle for browsers is small", async () => {
+  const { outputs } = await Bun.build({
+    entrypoints: [`${import.meta.dir}/index.ts`],
+    target: "browser",
+    minify: true,
+  });
+  expect(outputs[0]!.size).toBeLessThan(30_000);
+});
+
+test("each list is read from a path that the API serves", () => {
+  const served = resources.map(
+    ({ group, version, plural }) => `/${group ? `apis/${group}` : "api"}/${version}/${plural}`,
+  );
+  const lists = Object.values(problemSources).filter(({ isList }) => isList);
+  expect(served).toEqual(expect.arrayContaining(lists.map(({ path }) => path.split("?")[0])));
+});

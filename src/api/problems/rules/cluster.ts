@@ -1,0 +1,73 @@
+/** Problems of the store, the nodes, their certificates, and extension servers. */
+import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
+import { described, type Finding, type RuleContext } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+
+const nodeNamed = (name: string) => ({ kind: "Node", name });
+
+export function* storeProblems({ members = [] }: ClusterState): Iterable<Finding> {
+  const voters = members.filter(({ role }) => role === "leader" || role === "voter");
+  const needed = Math.floor(voters.length / 2) + 1;
+  const command = "agent member list";
+  if (voters.length > 0 && !voters.some(({ role }) => role === "leader")) {
+    const object = { kind: "Cluster", name: "store" };
+    yield { code: "StoreWithoutLeader", severity: "critical", object, parameters: { needed, voters: voters.length } };
+  }
+  const spare = Math.max(0, voters.filter(({ isActive }) => isActive !== false).length - needed);
+  for (const { name, role, isActive, lostEntries: entries } of members) {
+    const object = nodeNamed(name);
+    if (isActive === false) {
+      const severity = role === "voter" && spare === 0 ? "critical" : "warning";
+      yield { code: "MemberDown", severity, object, parameters: { spare }, command };
+    }
+    if (entries) yield { code: "MemberLostWrites", severity: "critical", object, parameters: { entries }, command };
+  }
+}
+
+const pressures = [
+  ["MemoryPressure", "NodeMemoryPressure"],
+  ["DiskPressure", "NodeDiskPressure"],
+  ["PIDPressure", "NodePidPressure"],
+] as const;
+
+export function* nodeProblems({ nodes = [], pods = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+  const podCounts = new Map<string | undefined, number>();
+  for (const { spec } of pods) podCounts.set(spec?.nodeName, (podCounts.get(spec?.nodeName) ?? 0) + 1);
+  for (const { metadata, status } of nodes) {
+    const node = described("Node", metadata);
+    const ready = findCondition(status?.conditions, "Ready");
+    if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
+      const isReporting = ready?.status === "False";
+      yield {
+        code: isReporting ? "NodeNotReady" : "NodeSilent",
+        severity: "critical",
+        ...node,
+        since: ready?.lastTransitionTime ?? metadata.creationTimestamp,
+        parameters: { pods: podCounts.get(metadata.name) ?? 0 },
+        detail: isReporting ? ready.message : undefined,
+      };
+    }
+    for (const [type, code] of pressures) {
+      const pressure = findCondition(status?.conditions, type);
+      if (pressure?.status === "True") yield { code, severity: "warning", ...node, since: pressure.lastTransitionTime };
+    }
+  }
+}
+
+export function* certificateProblems({ certificates }: ClusterState): Iterable<Finding> {
+  for (const { node, reason, message } of certificates?.warnings ?? []) {
+    const severity = reason === "AuthorityEnds" || reason === "CertificateRenewalFailed" ? "warning" : "critical";
+    yield { code: reason, severity, object: nodeNamed(node), detail: message, command: "agent certs show" };
+  }
+}
+
+export function* extensionProblems({ apiServices = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+  for (const { metadata, spec, status } of apiServices) {
+    if (!spec?.service || isConditionTrue(status?.conditions, "Available")) continue;
+    const available = findCondition(status?.conditions, "Available");
+    const since = available?.lastTransitionTime ?? metadata.creationTimestamp;
+    if (!context.isOverdue(since)) continue;
+    const extension = described("APIService", metadata);
+    yield { code: "ExtensionUnavailable", severity: "warning", ...extension, since, detail: available?.message };
+  }
+}

@@ -1,0 +1,129 @@
+/** Problems of Services and Ingresses. A Service whose pods are unready has none: the problem of the pods explains it. */
+import type { Event, Pod, Service } from "../../types/core.v1.ts";
+import type { ObjectMeta } from "../../types/meta.v1.ts";
+import type { Ingress } from "../../types/networking.v1.ts";
+import { described, type Finding, lastSeen, type RuleContext } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+export function* serviceProblems(state: ClusterState, context: RuleContext): Iterable<Finding> {
+  const { services = [], pods, deployments = [], statefulSets = [] } = state;
+  if (services.length === 0) return;
+  const live = (pods ?? []).filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed");
+  const selectPods = labelIndex(live, ({ metadata }) => metadata.labels);
+  // A workload without pods is scaled to zero, or has a problem of its own.
+  const selectWorkloads = labelIndex([...deployments, ...statefulSets], ({ spec }) => spec?.template?.metadata?.labels);
+  for (const { metadata, spec = {}, status } of services) {
+    const since = metadata.creationTimestamp;
+    if (metadata.deletionTimestamp || spec.type === "ExternalName" || !context.isOverdue(since)) continue;
+    const common = { severity: "warning", ...described("Service", metadata) } as const;
+    if (spec.type === "LoadBalancer" && !status?.loadBalancer?.ingress?.length) {
+      yield { code: "ServiceWithoutAddress", ...common, since, detail: context.warningOf(metadata)?.message };
+    }
+    const pairs = Object.entries(spec.selector ?? {});
+    if (pods === undefined || pairs.length === 0) continue;
+    const selected = selectPods(metadata.namespace, pairs);
+    if (selected.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
+      const selector = pairs.map((pair) => pair.join("=")).join(",");
+      yield { code: "ServiceWithoutEndpoints", ...common, parameters: { selector } };
+    }
+    for (const { targetPort: port } of selected.length === 0 ? [] : (spec.ports ?? [])) {
+      if (typeof port !== "string" || selected.some((pod) => hasPort(pod, port))) continue;
+      yield { code: "ServicePortUnknown", ...common, severity: "critical", part: port, parameters: { port } };
+    }
+  }
+}
+
+function hasPort({ spec }: Pod, name: string): boolean {
+  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];
+  return containers.some(({ ports }) => ports?.some((port) => port.name === name));
+}
+
+/** Returns a function that finds the objects of a namespace with all given labels. It starts from the rarest label. */
+function labelIndex<T extends { readonly metadata: ObjectMeta }>(
+  objects: readonly T[],
+  labelsOf: (object: T) => Labels | undefined,
+) {
+  const byLabel = new Map<string, T[]>();
+  for (const object of objects) {
+    for (const [name, value] of Object.entries(labelsOf(object) ?? {})) {
+      const key = `${object.metadata.namespace} ${name}=${value}`;
+      if (!byLabel.get(key)?.push(object)) byLabel.set(key, [object]);
+    }
+  }
+  return (namespace: string | undefined, pairs: readonly (readonly [string, string])[]): readonly T[] =>
+    pairs
+      .map(([name, value]) => byLabel.get(`${namespace} ${name}=${value}`) ?? [])
+      .reduce((a, b) => (b.length < a.length ? b : a))
+      .filter((object) => pairs.every(([name, value]) => labelsOf(object)?.[name] === value));
+}
+
+const keyOf = ({ metadata }: { readonly metadata: ObjectMeta }): string => `${metadata.namespace}/${metadata.name}`;
+
+export function* ingressProblems({ ingresses = [], services }: ClusterState, context: RuleContext): Iterable<Finding> {
+  const byKey = new Map(services?.map((service) => [keyOf(service), service]));
+  const owners = new Map<string, string | undefined>();
+  const ageMs = ({ metadata }: Ingress) => context.ageMs(metadata.creationTimestamp);
+  for (const ingress of ingresses.toSorted((a, b) => ageMs(b) - ageMs(a) || (keyOf(a) < keyOf(b) ? -1 : 1))) {
+    const { metadata, spec } = ingress;
+    const common = { severity: "critical", ...described("Ingress", metadata) } as const;
+    // Other ingress controllers have other rules for hosts.
+    for (const { host } of (spec?.ingressClassName ?? "kubun") === "kubun" ? (spec?.rules ?? []) : []) {
+      if (!host) continue;
+      const owner = owners.get(host) ?? metadata.namespace ?? "";
+      owners.set(host, owner);
+      if (owner === metadata.namespace) continue;
+      const since = metadata.creationTimestamp;
+      yield { code: "IngressHostTaken", ...common, since, part: host, parameters: { host, owner } };
+    }
+    if (services === undefined || !context.isOverdue(metadata.creationTimestamp)) continue;
+    for (const { name: service = "", port: wanted } of backendsOf(ingress)) {
+      const found = byKey.get(`${metadata.namespace}/${service}`);
+      const port = wanted?.name ?? wanted?.number ?? "";
+      if (!found) yield { code: "IngressServiceMissing", ...common, part: service, parameters: { service } };
+      else if (!offersPort(found, port)) {
+        yield { code: "IngressPortMissing", ...common, part: `${service}:${port}`, parameters: { service, port } };
+      }
+    }
+  }
+}
+
+function backendsOf({ spec }: Ingress) {
+  const ofRules = (spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []).map(({ backend }) => backend);
+  return [spec?.defaultBackend, ...ofRules].flatMap((backend) => backend?.service ?? []);
+}
+
+function offersPort({ spec }: Service, port: string | number): boolean {
+  return spec?.type === "ExternalName" || (spec?.ports ?? []).some((each) => each.name === port || each.port === port);
+}
+
+const certificateReasons = new Set([
+  "CertificateIssued",
+  "CertificateAccepted",
+  "CertificateFailed",
+  "InvalidCertificate",
+]);
+
+export function* ingressCertificateProblems(state: ClusterState, context: RuleContext): Iterable<Finding> {
+  const { ingresses = [], ingressEvents = [], secrets } = state;
+  const secretKeys = new Set(secrets?.map(keyOf));
+  const newest = new Map<string | undefined, Event>();
+  // Times are whole seconds. The cluster signs a certificate, and an order can fail in the same second.
+  const order = (event: Event) => -context.ageMs(lastSeen(event)) + (event.type === "Warning" ? 0.5 : 0);
+  for (const event of ingressEvents.toSorted((a, b) => order(a) - order(b))) {
+    if (certificateReasons.has(event.reason ?? "")) newest.set(event.involvedObject?.uid, event);
+  }
+  for (const { metadata, spec } of ingresses) {
+    const common = { severity: "warning", ...described("Ingress", metadata) } as const;
+    const event = newest.get(metadata.uid);
+    if (event?.type === "Warning") {
+      yield { code: "IngressCertificateFailed", ...common, since: event.firstTimestamp, detail: event.message };
+    }
+    if (secrets === undefined || !context.isOverdue(metadata.creationTimestamp)) continue;
+    for (const { secretName: secret } of spec?.tls ?? []) {
+      if (!secret || secretKeys.has(`${metadata.namespace}/${secret}`)) continue;
+      yield { code: "IngressSecretMissing", ...common, part: secret, parameters: { secret } };
+    }
+  }
+}

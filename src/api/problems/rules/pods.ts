@@ -1,0 +1,157 @@
+/** Problems of pods. Each pod has at most one cause, and the pods of a workload with the same cause are one problem. */
+import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
+import { controllerOf } from "../../meta/owners.ts";
+import type { ContainerStatus, Pod } from "../../types/core.v1.ts";
+import { commandFor, type Finding, objectOf, type ProblemObject, type RuleContext } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+import { deletionMsMax } from "./storage.ts";
+
+/** `next`: the words of the command after `agent`. Default: `describe` of the pod. */
+type Cause = Pick<Finding, "code" | "since" | "parameters" | "detail" | "part"> & { readonly next?: string };
+
+const namesMax = 5;
+/** A container that runs again counts as crashing this long after its last end. Kubelets reset their back-off then. */
+const recentMs = 600_000;
+/** A ready container with fewer restarts has had an accident, and is not in a loop. */
+const loopRestarts = 3;
+
+export function* podProblems({ pods = [], nodes = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+  const downNodes = new Set(
+    nodes.filter(({ status }) => !isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
+  );
+  const serving = new Set<string>();
+  const groups = new Map<string, { object: ProblemObject; members: { name: string; cause: Cause }[] }>();
+  for (const pod of pods) {
+    // The problem of the node explains its pods.
+    if (pod.spec?.nodeName && downNodes.has(pod.spec.nodeName)) continue;
+    const object = workloadOf(pod);
+    if (isConditionTrue(pod.status?.conditions, "Ready")) serving.add(keyOf(object));
+    const cause = causeOf(pod, context);
+    if (cause === undefined) continue;
+    const key = `${keyOf(object)}/${cause.code}/${cause.part ?? ""}`;
+    const group = groups.get(key) ?? { object, members: [] };
+    group.members.push({ name: pod.metadata.name ?? "", cause });
+    groups.set(key, group);
+  }
+  for (const { object, members } of groups.values()) {
+    members.sort((a, b) => context.ageMs(b.cause.since) - context.ageMs(a.cause.since) || (a.name < b.name ? -1 : 1));
+    const { next = `describe pod/${members[0]!.name}`, ...cause } = members[0]!.cause;
+    const isOver = cause.code === "PodStuckTerminating" || cause.code === "PodFailed";
+    yield {
+      ...cause,
+      severity: isOver || serving.has(keyOf(object)) ? "warning" : "critical",
+      object,
+      pods: { count: members.length, names: members.slice(0, namesMax).map(({ name }) => name) },
+      command: commandFor(object, next),
+    };
+  }
+}
+
+const keyOf = ({ kind, namespace, name }: ProblemObject): string => `${kind}/${namespace}/${name}`;
+
+/** The name of a Deployment's ReplicaSet ends with the hash that is a label of its pods, so no ReplicaSets are needed. */
+function workloadOf(pod: Pod): ProblemObject {
+  const { metadata } = pod;
+  const { kind, name = "" } = controllerOf(pod) ?? {};
+  // The owner of a static pod is its node.
+  if (kind === undefined || kind === "Node") return objectOf("Pod", metadata);
+  const suffix = `-${metadata.labels?.["pod-template-hash"]}`;
+  return kind === "ReplicaSet" && name.endsWith(suffix)
+    ? { ...objectOf("Deployment", metadata), name: name.slice(0, -suffix.length) }
+    : { ...objectOf(kind, metadata), name };
+}
+
+function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
+  const { metadata, spec, status } = pod;
+  if (metadata.deletionTimestamp) {
+    if (context.ageMs(metadata.deletionTimestamp) < deletionMsMax) return undefined;
+    const detail = metadata.finalizers?.length ? `finalizers: ${metadata.finalizers.join(", ")}` : undefined;
+    return { code: "PodStuckTerminating", since: metadata.deletionTimestamp, detail };
+  }
+  if (status?.phase === "Succeeded") return undefined;
+  if (status?.phase === "Failed") return controllerOf(pod) ? undefined : failureOf(pod);
+  if (!spec?.nodeName) {
+    const scheduled = findCondition(status?.conditions, "PodScheduled");
+    const since = metadata.creationTimestamp;
+    if (scheduled?.reason === "SchedulingGated" || !context.isOverdue(since)) return undefined;
+    return { code: "PodUnschedulable", since, detail: scheduled?.message, next: `plan pod/${metadata.name}` };
+  }
+  for (const container of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
+    const cause = waitingCause(pod, container) ?? restartCause(pod, container, context);
+    if (cause) return cause;
+  }
+  if (isConditionTrue(status?.conditions, "Ready")) return undefined;
+  const since = unreadySince(pod);
+  if (!context.isOverdue(since)) return undefined;
+  const code = status?.phase === "Running" ? "PodNotReady" : "PodNotStarted";
+  return { code, since, detail: context.warningOf(metadata)?.message };
+}
+
+function unreadySince({ metadata, status }: Pod): string | undefined {
+  return findCondition(status?.conditions, "Ready")?.lastTransitionTime ?? metadata.creationTimestamp;
+}
+
+function failureOf(pod: Pod): Cause {
+  const { message, containerStatuses = [] } = pod.status ?? {};
+  const ended = containerStatuses.map(({ state }) => state?.terminated).find((each) => each?.exitCode);
+  const detail = message ?? (ended && `${ended.reason ?? "Error"}, exit code ${ended.exitCode}`);
+  return { code: "PodFailed", since: ended?.finishedAt ?? unreadySince(pod), detail };
+}
+
+function specOf({ spec }: Pod, { name }: ContainerStatus) {
+  return [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].find((each) => each.name === name);
+}
+
+function waitingCause(pod: Pod, status: ContainerStatus): Cause | undefined {
+  const { name: container = "", state } = status;
+  if (!state?.waiting) return undefined;
+  const common = { since: unreadySince(pod), detail: state.waiting.message, part: container };
+  switch (state.waiting.reason) {
+    case "ErrImagePull":
+    case "ImagePullBackOff":
+    case "ErrImageNeverPull":
+    case "InvalidImageName": {
+      const image = specOf(pod, status)?.image ?? status.image ?? "";
+      return { code: "ImageNotPulled", ...common, part: image, parameters: { image } };
+    }
+    case "CreateContainerConfigError":
+      return { code: "ContainerConfigInvalid", ...common, parameters: { container } };
+    case "CreateContainerError":
+    case "RunContainerError":
+      return { code: "ContainerNotStarted", ...common, parameters: { container } };
+    default:
+      return undefined;
+  }
+}
+
+function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): Cause | undefined {
+  const { name: container = "", state, lastState, restartCount: restarts = 0 } = status;
+  const ended = state?.terminated ?? lastState?.terminated;
+  if (ended === undefined) return undefined;
+  const { exitCode = 0, reason, message: detail } = ended;
+  const isBackingOff = state?.waiting?.reason === "CrashLoopBackOff";
+  // Init containers and the containers of Jobs are meant to end.
+  if (state?.terminated && exitCode === 0 && !mustKeepRunning(pod, status)) return undefined;
+  if (!isBackingOff && !state?.terminated && context.ageMs(ended.finishedAt) >= recentMs) return undefined;
+  const since = status.ready ? ended.finishedAt : unreadySince(pod);
+  const next = `logs ${pod.metadata.name} -c ${container}${state?.running ? " --previous" : ""}`;
+  const common = { since, detail, part: container };
+  if (reason === "OOMKilled") {
+    const limit = specOf(pod, status)?.resources?.limits?.memory ?? "-";
+    return { code: "PodOutOfMemory", ...common, parameters: { container, limit: String(limit), restarts } };
+  }
+  if (reason === "StartError" && !state?.running) {
+    return { code: "ContainerNotStarted", ...common, parameters: { container } };
+  }
+  if (!isBackingOff && restarts < (state?.running ? loopRestarts : 1)) return undefined;
+  // A container that a failed liveness probe has stopped can end with any code.
+  const warning = context.warningOf(pod.metadata);
+  const probe = warning?.reason === "Unhealthy" ? warning.message : undefined;
+  const code = exitCode === 0 && probe === undefined ? "PodExiting" : "PodCrashing";
+  return { code, ...common, detail: detail ?? probe, parameters: { container, exitCode, restarts }, next };
+}
+
+function mustKeepRunning({ spec }: Pod, { name }: ContainerStatus): boolean {
+  const isMain = spec?.containers?.some((each) => each.name === name) ?? false;
+  return isMain && (spec?.restartPolicy ?? "Always") === "Always";
+}

@@ -1,0 +1,56 @@
+/** Problems of claims, and objects whose deletion does not end. */
+import type { KubeObject } from "../../meta/object.ts";
+import type { Namespace } from "../../types/core.v1.ts";
+import { described, type Finding, type RuleContext } from "../problem.ts";
+import type { ClusterState } from "../state.ts";
+
+/** How long an object may stay after its deletionTimestamp, which for pods lies at the end of the grace period. */
+export const deletionMsMax = 120_000;
+
+export function* claimProblems({ persistentVolumeClaims = [] }: ClusterState, context: RuleContext): Iterable<Finding> {
+  for (const { metadata, spec, status } of persistentVolumeClaims) {
+    const claim = described("PersistentVolumeClaim", metadata);
+    if (status?.phase === "Lost") {
+      yield { code: "ClaimLost", severity: "critical", ...claim, parameters: { volume: spec?.volumeName ?? "" } };
+    }
+    const since = metadata.creationTimestamp;
+    if (status?.phase !== "Pending" || !context.isOverdue(since)) continue;
+    const detail = context.warningOf(metadata)?.message;
+    // A claim that waits for its first pod has a class, no node, and no warning.
+    const hasNode = metadata.annotations?.["volume.kubernetes.io/selected-node"] !== undefined;
+    if (detail === undefined && spec?.storageClassName && !hasNode) continue;
+    yield { code: "ClaimNotBound", severity: "warning", ...claim, since, detail };
+  }
+}
+
+const deletableKinds = {
+  namespaces: "Namespace",
+  nodes: "Node",
+  deployments: "Deployment",
+  statefulSets: "StatefulSet",
+  daemonSets: "DaemonSet",
+  jobs: "Job",
+  services: "Service",
+  ingresses: "Ingress",
+  persistentVolumeClaims: "PersistentVolumeClaim",
+} as const;
+
+export function* deletionProblems(state: ClusterState, context: RuleContext): Iterable<Finding> {
+  for (const [key, kind] of Object.entries(deletableKinds)) {
+    const objects: readonly KubeObject[] = state[key as keyof typeof deletableKinds] ?? [];
+    for (const object of objects) {
+      const { deletionTimestamp: since, finalizers = [] } = object.metadata;
+      if (context.ageMs(since) < deletionMsMax) continue;
+      const { spec, status }: Partial<Namespace> = kind === "Namespace" ? object : {};
+      const obstacles = (status?.conditions ?? []).filter((each) => each.status === "True");
+      yield {
+        code: "StuckTerminating",
+        severity: "warning",
+        ...described(kind, object.metadata),
+        since,
+        parameters: { finalizers: [...finalizers, ...(spec?.finalizers ?? [])].join(", ") },
+        detail: obstacles.map(({ message }) => message).join("; ") || undefined,
+      };
+    }
+  }
+}

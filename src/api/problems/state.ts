@@ -1,0 +1,73 @@
+/** The objects from which problems are derived, and the paths from which clients read them. */
+import type { APIService } from "../types/apiregistration.v1.ts";
+import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
+import type { Job } from "../types/batch.v1.ts";
+import type { Event, Namespace, Node, PersistentVolumeClaim, Pod, Service } from "../types/core.v1.ts";
+import type { ObjectMeta } from "../types/meta.v1.ts";
+import type { Ingress } from "../types/networking.v1.ts";
+
+/** An absent list is unknown, for example because the user may not read it. Rules that need it find nothing. */
+export interface ClusterState {
+  readonly nodes?: readonly Node[];
+  readonly pods?: readonly Pod[];
+  readonly deployments?: readonly Deployment[];
+  readonly statefulSets?: readonly StatefulSet[];
+  readonly daemonSets?: readonly DaemonSet[];
+  readonly jobs?: readonly Job[];
+  readonly services?: readonly Service[];
+  readonly ingresses?: readonly Ingress[];
+  readonly persistentVolumeClaims?: readonly PersistentVolumeClaim[];
+  readonly namespaces?: readonly Namespace[];
+  readonly apiServices?: readonly APIService[];
+  readonly secrets?: readonly { readonly metadata: ObjectMeta }[];
+  /** Warnings are enough. */
+  readonly events?: readonly Event[];
+  /** All Events of Ingresses: a Normal one ends the failure of a certificate. */
+  readonly ingressEvents?: readonly Event[];
+  readonly members?: readonly StoreMember[];
+  readonly certificates?: { readonly warnings: readonly CertificateWarning[] };
+}
+
+/** A line of `agent member list`. */
+export interface StoreMember {
+  readonly name: string;
+  readonly role: string;
+  readonly isActive?: boolean;
+  readonly lostEntries?: number;
+}
+
+export interface CertificateWarning {
+  readonly node: string;
+  readonly reason: "CertificateRenewalFailed" | "CertificateEnds" | "CertificateNotYetValid" | "AuthorityEnds";
+  readonly message: string;
+}
+
+export interface ProblemSource {
+  /** For all namespaces. */
+  readonly path: string;
+  /** The answer is a list of the Kubernetes API, and the state wants its `items`. Otherwise it wants the whole answer. */
+  readonly isList: boolean;
+  /** Ask for a PartialObjectMetadataList. */
+  readonly metadataOnly?: true;
+}
+
+const list = (path: string): ProblemSource => ({ path, isList: true });
+
+export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>> = {
+  nodes: list("/api/v1/nodes"),
+  pods: list("/api/v1/pods"),
+  deployments: list("/apis/apps/v1/deployments"),
+  statefulSets: list("/apis/apps/v1/statefulsets"),
+  daemonSets: list("/apis/apps/v1/daemonsets"),
+  jobs: list("/apis/batch/v1/jobs"),
+  services: list("/api/v1/services"),
+  ingresses: list("/apis/networking.k8s.io/v1/ingresses"),
+  persistentVolumeClaims: list("/api/v1/persistentvolumeclaims"),
+  namespaces: list("/api/v1/namespaces"),
+  apiServices: list("/apis/apiregistration.k8s.io/v1/apiservices"),
+  secrets: { ...list("/api/v1/secrets"), metadataOnly: true },
+  events: list("/api/v1/events?fieldSelector=type%3DWarning"),
+  ingressEvents: list("/api/v1/events?fieldSelector=involvedObject.kind%3DIngress"),
+  members: { path: "/kubun/v1/members", isList: false },
+  certificates: { path: "/kubun/v1/certificates/nodes", isList: false },
+};

@@ -1,0 +1,186 @@
+/**
+ * The codes of all problems, with their English texts. Scripts and translations depend on codes and placeholders, so
+ * both never change. `{kind}`, `{name}` and `{namespace}` are those of the object; the others are parameters.
+ */
+export const problemTexts = {
+  StoreWithoutLeader: {
+    what: "The store has no leader, so nothing can be changed. Running pods go on.",
+    remedy:
+      'Start the servers that are down: {needed} of the {voters} voters must run and reach each other. If they are lost for good, see "agent recover --help".',
+  },
+  MemberDown: {
+    what: "The server {name} does not answer the leader. The store survives {spare} more failures.",
+    remedy: "Start the agent on {name}. If the machine is lost for good, remove it from the cluster.",
+  },
+  MemberLostWrites: {
+    what: "The disk of {name} has lost {entries} writes that it had confirmed.",
+    remedy: "Check the disk, and turn off write caches that do not survive a loss of power.",
+  },
+  NodeSilent: {
+    what: "The node {name} has stopped reporting. Pods on it: {pods}.",
+    remedy: 'Check that the machine is on and reaches the servers. Run "agent status" and "agent check" there.',
+  },
+  NodeNotReady: {
+    what: "The node {name} reports that it cannot run pods. Pods on it: {pods}.",
+    remedy: 'Run "agent check" on the node, and read the log of its agent.',
+  },
+  NodeMemoryPressure: {
+    what: "The node {name} is short of memory and evicts pods.",
+    remedy: "Give the largest pods memory requests and limits, or add memory or nodes.",
+  },
+  NodeDiskPressure: {
+    what: "The node {name} is short of disk space and evicts pods.",
+    remedy: "Free space on the disk of its data directory, or enlarge the disk.",
+  },
+  NodePidPressure: {
+    what: "The node {name} has too many processes and evicts pods.",
+    remedy: "Find the pod that starts them, or raise kernel.pid_max.",
+  },
+  CertificateEnds: {
+    what: "Certificates of the node {name} end soon or have ended.",
+    remedy: "Start the node. It renews them when it reaches a server.",
+  },
+  CertificateRenewalFailed: {
+    what: "The node {name} could not renew its certificates.",
+    remedy: 'Remove the cause, then run "agent certs rotate" on the node.',
+  },
+  CertificateNotYetValid: {
+    what: "Certificates of the node {name} are not valid yet.",
+    remedy: "Set the clocks of all nodes, and turn on NTP.",
+  },
+  AuthorityEnds: {
+    what: "A certificate authority of the node {name} ends within a year.",
+    remedy: 'Replace it with "agent certs rotate --authority".',
+  },
+  ExtensionUnavailable: {
+    what: "The extension server of {name} does not answer. Namespaces cannot be deleted meanwhile.",
+    remedy: "Repair the pods of the extension, or delete the APIService.",
+  },
+  ClaimNotBound: {
+    what: "The claim has no volume.",
+    remedy: "Check that its StorageClass exists and offers this size and access mode.",
+  },
+  ClaimLost: {
+    what: "The volume {volume} of the claim is gone.",
+    remedy: "Restore the PersistentVolume, or replace the claim and restore its data from a backup.",
+  },
+  PodsNotCreated: {
+    what: "The API refuses to create its pods.",
+    remedy: "Change the pod template, or the quota or policy that the message names.",
+  },
+  PodUnschedulable: {
+    what: "No node can take the pod.",
+    remedy: "Lower its requests, loosen its node selector or affinity, or add a node.",
+  },
+  ImageNotPulled: {
+    what: "The image {image} cannot be pulled.",
+    remedy:
+      'Check its name and tag. Load an own image with "docker save {image} | agent image load -". A private registry needs imagePullSecrets.',
+  },
+  ContainerConfigInvalid: {
+    what: "The container {container} cannot be configured.",
+    remedy: "Create the ConfigMap, Secret or key that the message names, or correct the pod template.",
+  },
+  ContainerNotStarted: {
+    what: "The command of the container {container} cannot be started.",
+    remedy: "Check that the command exists in the image, is executable, and is built for the node's processor.",
+  },
+  PodOutOfMemory: {
+    what: "The container {container} was killed for lack of memory (limit: {limit}, restarts: {restarts}).",
+    remedy: "Raise its memory limit, or make the program use less.",
+  },
+  PodCrashing: {
+    what: "The container {container} keeps ending with exit code {exitCode} (restarts: {restarts}).",
+    remedy: "Read the log of its last run.",
+  },
+  PodExiting: {
+    what: "The container {container} ends without an error and is started again (restarts: {restarts}).",
+    remedy: "A server must stay in the foreground. Use a Job for a program that is meant to end.",
+  },
+  PodFailed: {
+    what: "The pod has failed and is not started again.",
+    remedy: "Read its log, then delete it.",
+  },
+  PodNotStarted: {
+    what: "The pod has a node, but its containers have not started.",
+    remedy: "Its Events tell what it waits for, such as an image, a volume or an init container.",
+  },
+  PodNotReady: {
+    what: "The pod runs, but is not ready and gets no requests.",
+    remedy: "Check that the program listens at the port of its readiness probe, on 0.0.0.0 and not only on localhost.",
+  },
+  RolloutStuck: {
+    what: "The roll-out makes no progress: {updated} of {desired} pods are new, {available} are available.",
+    remedy: "Repair the new pods, or go back to the previous version.",
+  },
+  JobFailed: {
+    what: "The Job {job} has failed.",
+    remedy: "Read the log of its pods. Delete the Job when the cause is removed.",
+  },
+  ServiceWithoutEndpoints: {
+    what: "The Service has no endpoints, because no pod has the labels {selector}.",
+    remedy: "Make its selector match the labels of the pods, or delete it.",
+  },
+  ServicePortUnknown: {
+    what: "The Service sends requests to the port named {port}, which none of its pods has.",
+    remedy: "Give a port of the container this name, or use a number as targetPort.",
+  },
+  ServiceWithoutAddress: {
+    what: "The load balancer has no address.",
+    remedy: "Check that no other Service has its ports, and that its address pool has a free address.",
+  },
+  IngressServiceMissing: {
+    what: "The Ingress leads to the Service {service}, which does not exist.",
+    remedy: "Create the Service in the namespace {namespace}, or correct the Ingress.",
+  },
+  IngressPortMissing: {
+    what: "The Ingress leads to port {port} of the Service {service}, which has no such port.",
+    remedy: "Name a port of the Service, not of the container.",
+  },
+  IngressHostTaken: {
+    what: "The host {host} belongs to an older Ingress in the namespace {owner}.",
+    remedy: "Choose another host, or remove it from the older Ingress.",
+  },
+  IngressSecretMissing: {
+    what: "The Secret {secret} with the certificate does not exist.",
+    remedy: "Create the Secret, or remove secretName to get a certificate from the cluster.",
+  },
+  IngressCertificateFailed: {
+    what: "The Ingress has no usable certificate.",
+    remedy:
+      "For Let's Encrypt, the host must lead to a node from the internet. An own certificate must name the host and fit its key.",
+  },
+  PodStuckTerminating: {
+    what: "The pod was deleted, but is still there.",
+    remedy: "Look at its finalizers, and at the log of the agent on its node.",
+  },
+  StuckTerminating: {
+    what: "The {kind} was deleted, but is still there. It waits for: {finalizers}.",
+    remedy: "Delete what still uses it, or start the controller that the finalizer names.",
+  },
+} satisfies Record<string, ProblemText>;
+
+export type ProblemCode = keyof typeof problemTexts;
+
+export interface ProblemText {
+  readonly what: string;
+  readonly remedy: string;
+}
+
+/** The texts of one language. */
+export type ProblemTexts = Readonly<Record<ProblemCode, ProblemText>>;
+
+interface Explainable {
+  readonly code: ProblemCode;
+  readonly object: object;
+  readonly parameters: Readonly<Record<string, string | number>>;
+}
+
+export function explainProblem(
+  { code, object, parameters }: Explainable,
+  texts: ProblemTexts = problemTexts,
+): ProblemText {
+  const values: Readonly<Record<string, unknown>> = { ...object, ...parameters };
+  const fill = (text: string) => text.replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole));
+  return { what: fill(texts[code].what), remedy: fill(texts[code].remedy) };
+}
