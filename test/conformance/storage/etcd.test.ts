@@ -47,6 +47,7 @@ if (binary === undefined) {
         return storage;
       },
       clock: { advance: (ms) => new Promise((resolve) => setTimeout(resolve, Math.min(ms, waitMsMax))) },
+      compactsPrevKv: true,
       async restart() {
         await storage.close();
         await etcd.stop();

@@ -19,6 +19,8 @@ export interface StorageHarness extends AsyncDisposable {
   readonly clock: { advance(ms: number): void | Promise<void> };
   /** Stops and starts a durable storage. */
   readonly restart?: () => Promise<Storage>;
+  /** etcd reads the `prevKv` of an event when it sends the event, so a compaction can remove it first. */
+  readonly compactsPrevKv?: true;
 }
 
 /** A clock that only a test advances. Timers without delay fire in the next turn of the event loop. */

@@ -430,8 +430,9 @@ function watches(open: Open): void {
     expect([undefined, "FutureRevision"]).toContain(await compaction);
     await watch.until(({ events }) => events.length === 3);
     expect(watch.events.map(({ kv }) => kv.modRevision)).toEqual([2, 3, 4]);
-    expect(watch.events.map(({ prevKv }) => prevKv?.modRevision)).toEqual([undefined, 2, 3]);
     expect(watch.closed).toBeUndefined();
+    if (harness.compactsPrevKv) return;
+    expect(watch.events.map(({ prevKv }) => prevKv?.modRevision)).toEqual([undefined, 2, 3]);
   });
 
   test("filters", async () => {
