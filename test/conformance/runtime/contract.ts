@@ -503,7 +503,8 @@ export function runtimeContract(
     check("exec with a terminal: size, names, end of input", "real", async ({ runtime, run }) => {
       const { containerId } = await run();
       const session = await runtime.exec(containerId, {
-        command: ["sh", "-c", "read x; tty; stty size; exit 9"],
+        // The size travels apart from the input, and can arrive after it.
+        command: ["sh", "-c", `read x; tty; until stty size 2>&1 | grep "33 111"; do sleep 0.02; done; exit 9`],
         tty: true,
         stdin: true,
       });
