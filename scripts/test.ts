@@ -42,7 +42,7 @@ if (!quick) {
   }
 }
 
-if (failures.length > 0) console.log(`\nFailed: ${failures.join(", ")}`);
+if (failures.length > 0) console.log(`\nFailed:\n${failures.map((failure) => `  ${failure}`).join("\n")}`);
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
 process.exit(total.failed === 0 ? 0 : 1);
 
@@ -65,7 +65,9 @@ async function runTests(
   total.passed += counts.passed;
   total.failed += counts.failed;
   total.skipped += counts.skipped;
-  if (counts.failed > 0) failures.push(name);
+  if (counts.failed === 0) return;
+  const failedTests = new Set(output.match(/(?<=^\(fail\) ).*$/gm) ?? ["no test is named; see above"]);
+  failures.push(...[...failedTests].map((test) => `${name}: ${test}`));
 }
 
 async function runUnitTests(onOutput: (chunk: Uint8Array) => void): Promise<number> {
