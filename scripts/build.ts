@@ -13,6 +13,9 @@ await must([
   "build",
   "--compile",
   "--bytecode",
+  // Each dynamic import is a chunk, so that a process loads only the code that it runs (decision 0077).
+  "--format=esm",
+  "--splitting",
   "--minify-syntax",
   "--minify-whitespace",
   "--no-compile-autoload-dotenv",

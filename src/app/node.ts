@@ -22,7 +22,7 @@ import {
   writePrivate,
 } from "./config/node-file.ts";
 import { RunningParts } from "./running-parts.ts";
-import { unmapCodeAfterStart } from "./supervision/unmap-code.ts";
+import { releaseMemoryWhenIdle } from "./supervision/release-memory.ts";
 import { Supervisor } from "./supervision/supervisor.ts";
 import { type DataPaths, dataPaths } from "./config/paths.ts";
 import { type PreflightResult, preflight, usesDataplane } from "./preflight/preflight.ts";
@@ -105,7 +105,7 @@ export async function startNode(given: NodeConfig, report: NodeReport): Promise<
       });
     });
     await Promise.race([start(), failed]);
-    unmapCodeAfterStart();
+    releaseMemoryWhenIdle();
     return { role, over: over.promise, stop: () => parts.stop() };
   } catch (error) {
     await parts.stop();

@@ -1,7 +1,7 @@
 /** `agent part <name>`: the process of one part. The agent that started it calls its methods. */
 import { PR, signals } from "../../lib/linux/index.ts";
 import { processControl } from "../../lib/linux/edge/index.ts";
-import { unmapCodeAfterStart } from "../supervision/unmap-code.ts";
+import { releaseMemoryWhenIdle } from "../supervision/release-memory.ts";
 import { type PartMethods, type ToPart, type FromPart, toSent } from "./messages.ts";
 import type { PartProgram } from "./part-program.ts";
 
@@ -20,7 +20,7 @@ export async function runPart([name = ""]: readonly string[]): Promise<void> {
   const send = (message: FromPart): void => void process.send?.(message);
   process.on("message", (message: ToPart) => void answer(program, message, send));
   send({ type: "loaded" });
-  unmapCodeAfterStart();
+  releaseMemoryWhenIdle();
 }
 
 /** A part without its agent would work against the next agent. */
