@@ -3,10 +3,10 @@ import { threadCpuMs } from "../../support/held.ts";
 
 /** Less is noise, and harmless. */
 const noticeableMs = 15;
-const factor = 4;
-/** Linear: 4. Quadratic: 16. Sorting, memory and garbage collection need some room. */
-const growthMax = 11;
-const repetitions = 3;
+const factor = 8;
+/** Linear: 8. Quadratic: 64. Sorting, memory and garbage collection need some room. */
+const growthMax = 32;
+const repetitions = 8;
 
 /** Does the work for an input of about `bytes`. */
 export type Work = (bytes: number) => unknown;
@@ -31,6 +31,7 @@ export async function superlinearGrowth(work: Work, largeBytes: number): Promise
   let largeMs = await measure(largeBytes);
   for (let count = 0; largeMs >= noticeableMs && largeMs > smallMs * growthMax; count++) {
     if (count === repetitions) return { smallMs, largeMs };
+    Bun.gc(true);
     largeMs = Math.min(largeMs, await measure(largeBytes));
     // The first measurement can include the compilation of the code; a too small one would hide nothing.
     smallMs = Math.max(Math.min(smallMs, await measure(smallBytes)), 0.2);
