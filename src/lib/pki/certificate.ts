@@ -1,6 +1,6 @@
 /** Certificates and keys of the cluster's own authorities. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, verify, X509Certificate } from "node:crypto";
-import { backdateMs, importSigningKey, loadX509, randomSerial, signingAlgorithm, toPem } from "./x509.ts";
+import type { CertificateContent, LeafContent } from "./encode-certificate.ts";
 
 /** Certificate and private key, both PEM. */
 export interface KeyPair {
@@ -8,41 +8,17 @@ export interface KeyPair {
   readonly key: string;
 }
 
-export interface CertificateRequest {
-  readonly commonName: string;
-  /** Kubernetes takes them as the groups of a client. */
-  readonly organizations?: readonly string[];
-  readonly dnsNames?: readonly string[];
-  readonly ipAddresses?: readonly string[];
-  readonly usages: readonly ("client" | "server")[];
-  readonly nowMs: number;
-  readonly validDays: number;
-}
+export type CertificateRequest = LeafContent;
 
 const dayMs = 86_400_000;
 
+/** Loaded on first use: a restart with valid certificates signs none. */
+const loadEncoder = () => import("./encode-certificate.ts");
+
 /** A self-signed authority. It can sign leaf certificates, but no other authorities. */
-export async function createAuthority(request: {
-  readonly commonName: string;
-  readonly nowMs: number;
-  readonly validDays: number;
-}): Promise<KeyPair> {
-  const x509 = await loadX509();
-  const keys = await crypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: randomSerial(),
-    name: distinguishedName(request.commonName, []),
-    notBefore: new Date(request.nowMs - backdateMs),
-    notAfter: new Date(request.nowMs + request.validDays * dayMs),
-    signingAlgorithm,
-    keys,
-    extensions: [
-      new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-    ],
-  });
-  return { certificate: toPem(certificate), key: await privateKeyPem(keys.privateKey) };
+export async function createAuthority(request: CertificateContent): Promise<KeyPair> {
+  const { key } = createKey();
+  return { certificate: (await loadEncoder()).encodeAuthority(key, request), key };
 }
 
 export async function issueCertificate(authority: KeyPair, request: CertificateRequest): Promise<KeyPair> {
@@ -56,34 +32,8 @@ export async function signCertificate(
   publicKey: string,
   request: CertificateRequest,
 ): Promise<string> {
-  const x509 = await loadX509();
-  const issuer = new x509.X509Certificate(authority.certificate);
-  const signingKey = await importSigningKey(authority.key);
-  const names = [
-    ...(request.dnsNames ?? []).map((value) => ({ type: "dns" as const, value })),
-    ...(request.ipAddresses ?? []).map((value) => ({ type: "ip" as const, value })),
-  ];
-  const usages = request.usages.map((usage) =>
-    usage === "client" ? x509.ExtendedKeyUsage.clientAuth : x509.ExtendedKeyUsage.serverAuth,
-  );
-  const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: randomSerial(),
-    subject: distinguishedName(request.commonName, request.organizations ?? []),
-    issuer: issuer.subject,
-    notBefore: new Date(request.nowMs - backdateMs),
-    notAfter: new Date(Math.min(request.nowMs + request.validDays * dayMs, issuer.notAfter.getTime())),
-    signingAlgorithm,
-    publicKey: await importPublicKey(publicKey),
-    signingKey,
-    extensions: [
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension(usages),
-      await x509.AuthorityKeyIdentifierExtension.create(issuer),
-      ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
-    ],
-  });
-  return toPem(certificate);
+  if (!isPublicKey(publicKey)) throw new Error("only P-256 keys get certificates");
+  return (await loadEncoder()).encodeLeaf(authority, publicKey, request);
 }
 
 /** A new P-256 key pair: PKCS #8 and SPKI, PEM. */
@@ -153,11 +103,6 @@ function isIpAddress(name: string): boolean {
   return /^[\d.]+$/.test(name) || name.includes(":");
 }
 
-/** A structured name, because the library reverses the order of a name that is given as text. */
-function distinguishedName(commonName: string, organizations: readonly string[]): Record<string, string[]>[] {
-  return [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
-}
-
 export async function privateKeyPem(key: CryptoKey): Promise<string> {
   const bytes = await crypto.subtle.exportKey("pkcs8", key);
   const lines =
@@ -165,9 +110,4 @@ export async function privateKeyPem(key: CryptoKey): Promise<string> {
       .toString("base64")
       .match(/.{1,64}/g) ?? [];
   return `-----BEGIN PRIVATE KEY-----\n${lines.join("\n")}\n-----END PRIVATE KEY-----\n`;
-}
-
-function importPublicKey(pem: string): Promise<CryptoKey> {
-  const der = createPublicKey(pem).export({ type: "spki", format: "der" });
-  return crypto.subtle.importKey("spki", new Uint8Array(der), signingAlgorithm, true, ["verify"]);
 }

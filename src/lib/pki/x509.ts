@@ -1,6 +1,6 @@
 /**
- * What all signing functions share. @peculiar/x509 is loaded when the first certificate is signed, because a restart
- * with valid certificates does not need it. Its dependency tsyringe requires reflect-metadata to be loaded before, also
+ * What all signing functions share. @peculiar/x509 is loaded for the first signing request, because most
+ * nodes never need it. Its dependency tsyringe requires reflect-metadata to be loaded before, also
  * in version 3.
  */
 import { createPrivateKey } from "node:crypto";

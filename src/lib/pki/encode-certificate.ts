@@ -1,0 +1,114 @@
+/**
+ * Encodes and signs the certificates of the cluster's own authorities (RFC 5280 §4.1). It uses the ASN.1 structures on which
+ * @peculiar/x509 is built. That library parses everything that it has encoded, which took half of a first start.
+ */
+import { createHash, createPublicKey, sign, X509Certificate } from "node:crypto";
+import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
+import * as asn from "@peculiar/asn1-x509";
+import { backdateMs, randomSerial } from "./x509.ts";
+
+export interface CertificateContent {
+  readonly commonName: string;
+  /** Kubernetes takes them as the groups of a client. */
+  readonly organizations?: readonly string[];
+  readonly nowMs: number;
+  readonly validDays: number;
+}
+
+export interface LeafContent extends CertificateContent {
+  readonly dnsNames?: readonly string[];
+  readonly ipAddresses?: readonly string[];
+  readonly usages: readonly ("client" | "server")[];
+}
+
+const dayMs = 86_400_000;
+const oids = { commonName: "2.5.4.3", organization: "2.5.4.10", ecdsaWithSha256: "1.2.840.10045.4.3.2" };
+const usageOids = { client: asn.id_kp_clientAuth, server: asn.id_kp_serverAuth };
+
+/** A self-signed certificate for `key`. Both are PEM. */
+export function encodeAuthority(key: string, content: CertificateContent): string {
+  const subject = nameOf(content);
+  const subjectPublicKeyInfo = publicKeyInfoOf(key);
+  const { keyCertSign, cRLSign } = asn.KeyUsageFlags;
+  return signed(key, {
+    ...{ subject, issuer: subject, subjectPublicKeyInfo, validity: validityOf(content, Infinity) },
+    extensions: new asn.Extensions([
+      critical(asn.id_ce_basicConstraints, new asn.BasicConstraints({ cA: true, pathLenConstraint: 0 })),
+      critical(asn.id_ce_keyUsage, new asn.KeyUsage(keyCertSign | cRLSign)),
+      extension(asn.id_ce_subjectKeyIdentifier, new asn.SubjectKeyIdentifier(keyIdOf(subjectPublicKeyInfo))),
+    ]),
+  });
+}
+
+/** A certificate for `publicKey` that ends no later than its authority. Keys and certificates are PEM. */
+export function encodeLeaf(
+  authority: { readonly certificate: string; readonly key: string },
+  publicKey: string,
+  content: LeafContent,
+): string {
+  const issuer = AsnConvert.parse(new X509Certificate(authority.certificate).raw, asn.Certificate).tbsCertificate;
+  const keyIdentifier = new asn.KeyIdentifier(keyIdOf(issuer.subjectPublicKeyInfo));
+  const names = [
+    ...(content.dnsNames ?? []).map((dNSName) => new asn.GeneralName({ dNSName })),
+    ...(content.ipAddresses ?? []).map((iPAddress) => new asn.GeneralName({ iPAddress })),
+  ];
+  return signed(authority.key, {
+    subject: nameOf(content),
+    issuer: issuer.subject,
+    subjectPublicKeyInfo: publicKeyInfoOf(publicKey),
+    validity: validityOf(content, issuer.validity.notAfter.getTime().getTime()),
+    extensions: new asn.Extensions([
+      critical(asn.id_ce_basicConstraints, new asn.BasicConstraints({ cA: false })),
+      critical(asn.id_ce_keyUsage, new asn.KeyUsage(asn.KeyUsageFlags.digitalSignature)),
+      extension(asn.id_ce_extKeyUsage, new asn.ExtendedKeyUsage(content.usages.map((usage) => usageOids[usage]))),
+      extension(asn.id_ce_authorityKeyIdentifier, new asn.AuthorityKeyIdentifier({ keyIdentifier })),
+      ...(names.length > 0 ? [extension(asn.id_ce_subjectAltName, new asn.SubjectAlternativeName(names))] : []),
+    ]),
+  });
+}
+
+function signed(key: string, fields: Partial<asn.TBSCertificate>): string {
+  const signatureAlgorithm = new asn.AlgorithmIdentifier({ algorithm: oids.ecdsaWithSha256 });
+  const tbsCertificate = new asn.TBSCertificate({
+    ...fields,
+    version: asn.Version.v3,
+    serialNumber: Uint8Array.fromHex(randomSerial()).buffer,
+    signature: signatureAlgorithm,
+  });
+  const signatureValue = new Uint8Array(sign("sha256", Buffer.from(AsnConvert.serialize(tbsCertificate)), key)).buffer;
+  const der = AsnConvert.serialize(new asn.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
+  return new X509Certificate(Buffer.from(der)).toString();
+}
+
+/** PrintableString where it can hold the text, like Go's crypto/x509. */
+function nameOf({ commonName, organizations = [] }: CertificateContent): asn.Name {
+  const part = (type: string, text: string): asn.RelativeDistinguishedName => {
+    const isPrintable = /^[A-Za-z0-9 '()+,\-./:=?]*$/.test(text);
+    const value = new asn.AttributeValue(isPrintable ? { printableString: text } : { utf8String: text });
+    return new asn.RelativeDistinguishedName([new asn.AttributeTypeAndValue({ type, value })]);
+  };
+  return new asn.Name([
+    ...organizations.map((each) => part(oids.organization, each)),
+    part(oids.commonName, commonName),
+  ]);
+}
+
+function validityOf({ nowMs, validDays }: CertificateContent, latestMs: number): asn.Validity {
+  // RFC 5280 §4.1.2.5.2 forbids fractions of seconds.
+  const dateOf = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000);
+  const endMs = Math.min(nowMs + validDays * dayMs, latestMs);
+  return new asn.Validity({ notBefore: dateOf(nowMs - backdateMs), notAfter: dateOf(endMs) });
+}
+
+/** Of a public or a private key. */
+const publicKeyInfoOf = (pem: string): asn.SubjectPublicKeyInfo =>
+  AsnConvert.parse(createPublicKey(pem).export({ type: "spki", format: "der" }), asn.SubjectPublicKeyInfo);
+
+/** RFC 5280 §4.2.1.2, method 1. */
+const keyIdOf = ({ subjectPublicKey }: asn.SubjectPublicKeyInfo): Buffer =>
+  createHash("sha1").update(Buffer.from(subjectPublicKey)).digest();
+
+const extension = (extnID: string, value: object, isCritical = false): asn.Extension =>
+  new asn.Extension({ extnID, critical: isCritical, extnValue: new OctetString(AsnConvert.serialize(value)) });
+
+const critical = (extnID: string, value: object): asn.Extension => extension(extnID, value, true);
