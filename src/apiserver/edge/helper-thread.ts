@@ -1,6 +1,8 @@
 /** Runs LargeTasks on a thread that lives while it is needed: idle servers save its memory. */
+import { readFileSync } from "node:fs";
 import { ApiError, serviceUnavailable } from "../../api/index.ts";
 import type { Status } from "../../api/types/meta.v1.ts";
+import { parseProcessUsage } from "../../lib/base/index.ts";
 import { startThread } from "../../lib/base/edge.ts";
 import { type Helper, UnknownResource } from "../large/large-objects.ts";
 import type { LargeTasks } from "../large/tasks.ts";
@@ -16,6 +18,12 @@ export interface HelperCall {
   readonly task: unknown;
 }
 
+/** The first message of the thread. */
+export interface HelperStarted {
+  /** Its folder below `/proc`. */
+  readonly procPath: string;
+}
+
 export type HelperReply = { readonly id: number } & (
   | { readonly result: unknown }
   | { readonly status: Status }
@@ -26,7 +34,10 @@ export type HelperReply = { readonly id: number } & (
 export interface HelperOptions extends HelperSetup {
   /** The thread ends after this time without a task. */
   readonly idleMs?: number;
-  /** A task that takes longer is given up, together with the thread. */
+  /**
+   * A task that takes more processor time is given up, together with the thread. Time on the clock does not count: the
+   * thread has a low priority, and may wait long on a busy machine.
+   */
   readonly taskMsMax?: number;
 }
 
@@ -43,6 +54,7 @@ class HelperThread implements Helper {
   /** In the order of their calls. The thread works on the first. */
   readonly #waiting = new Map<number, Caller>();
   #worker: Worker | undefined;
+  #procPath: string | undefined;
   #timer: Timer | undefined;
   #lastId = 0;
 
@@ -67,8 +79,10 @@ class HelperThread implements Helper {
   #start(): Worker {
     const worker = startThread("src/apiserver/edge/helper-worker.ts");
     const isCurrent = () => this.#worker === worker;
-    worker.addEventListener("message", ({ data }: MessageEvent<HelperReply>) => {
-      if (isCurrent()) this.#settle(data);
+    worker.addEventListener("message", ({ data }: MessageEvent<HelperStarted | HelperReply>) => {
+      if (!isCurrent()) return;
+      if ("procPath" in data) this.#procPath = data.procPath;
+      else this.#settle(data);
     });
     worker.addEventListener("error", (event) => {
       event.preventDefault();
@@ -94,9 +108,25 @@ class HelperThread implements Helper {
   #watchTime(): void {
     clearTimeout(this.#timer);
     const { idleMs, taskMsMax } = this.#options;
-    const isIdle = this.#waiting.size === 0;
-    this.#timer = setTimeout(() => (isIdle ? this.#end() : this.#giveUp()), isIdle ? idleMs : taskMsMax);
-    this.#timer.unref();
+    if (this.#waiting.size === 0) this.#timer = setTimeout(() => this.#end(), idleMs).unref();
+    else this.#giveUpAt(this.#processorMs() + taskMsMax);
+  }
+
+  #giveUpAt(processorMs: number): void {
+    const leftMs = processorMs - this.#processorMs();
+    if (leftMs <= 0) this.#giveUp();
+    else this.#timer = setTimeout(() => this.#giveUpAt(processorMs), leftMs).unref();
+  }
+
+  /** What the thread has used since its start. */
+  #processorMs(): number {
+    if (this.#procPath === undefined) return 0;
+    try {
+      return parseProcessUsage(readFileSync(`${this.#procPath}/stat`, "latin1"), 0).cpuSeconds * 1000;
+    } catch {
+      // The thread has just ended; its event "close" follows.
+      return 0;
+    }
   }
 
   /** Refuses the first task, and starts again with the others. */
@@ -123,6 +153,7 @@ class HelperThread implements Helper {
     clearTimeout(this.#timer);
     const worker = this.#worker;
     this.#worker = undefined;
+    this.#procPath = undefined;
     worker?.terminate();
   }
 }

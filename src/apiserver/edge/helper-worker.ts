@@ -1,4 +1,5 @@
 /** Entry file of the thread that works on large objects. helper-thread.ts starts it. */
+import { realpathSync } from "node:fs";
 import { setPriority } from "node:os";
 import { ApiError, type ResourceDefinition, resources } from "../../api/index.ts";
 import { resourcesOf } from "../../api/crd/index.ts";
@@ -8,7 +9,7 @@ import { createLargeTasks, type LargeTasks, type ResourceReference } from "../la
 import { FieldOwners } from "../registry/field-owners.ts";
 import { withServerRules } from "../registry/server-rules.ts";
 import { Versions } from "../registry/versions.ts";
-import type { HelperCall, HelperReply, HelperSetup } from "./helper-thread.ts";
+import type { HelperCall, HelperReply, HelperSetup, HelperStarted } from "./helper-thread.ts";
 
 declare const self: Worker;
 
@@ -17,6 +18,7 @@ let tasks: LargeTasks;
 
 // The priority of this thread alone: the other threads of the agent run first.
 setPriority(10);
+self.postMessage({ procPath: realpathSync("/proc/thread-self") } satisfies HelperStarted);
 
 self.onmessage = ({ data }: MessageEvent<HelperSetup | HelperCall>) => {
   if ("id" in data) void answer(data).then((reply) => self.postMessage(reply));
