@@ -64,10 +64,16 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
 });
 
 test("the scripts start one agent however often they run, and remove it", async () => {
-  const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exit 0; mkdir data; touch data/node.json; exec sleep 600`;
+  const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exit 0; mkdir data; touch data/node.json; echo is ready; exec sleep 600`;
   const { folder, program, read } = start({ local: {} }, script);
   const agent = { agent: [program], folder: join(folder, "it's here") };
   const starting = startScript(agent, ["join"], "secret");
   await run(["sh", "-e"], { input: starting + starting + stopScript(agent) + stopScript(agent) });
   expect([read("cloud.out"), existsSync(agent.folder)]).toEqual(["join secret\nreset \n", false]);
+});
+
+test("the start fails with the last words of an agent that ends", async () => {
+  const { folder, program } = start({ local: {} }, "echo the token has expired; exit 1");
+  const input = startScript({ agent: [program], folder: join(folder, "m") }, ["join"], "secret");
+  await expect(run(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
 });

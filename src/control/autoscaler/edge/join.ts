@@ -28,14 +28,17 @@ export interface BackgroundAgent {
   readonly folder: string;
 }
 
-/** Shell commands. They fail with the end of the agent's log if it ends within two seconds. */
+/** Shell commands. They wait until the agent is ready, and fail with the end of its log if it ends before. */
 export function startScript({ agent, folder }: BackgroundAgent, join: readonly string[], token: string): string {
   return `
     mkdir -p -m 700 ${quote([folder])} && cd ${quote([folder])}
     if ! { ${isRunning}; }; then
+      rm -f pid log
       KUBUN_TOKEN=${quote([token])} setsid sh -c 'echo $$ >pid; exec "$@"' sh ${quote([...agent, ...join])} --data-dir "$PWD/data" >log 2>&1 </dev/null &
-      sleep 2
-      ${isRunning} || { tail -n 3 log >&2; exit 1; }
+      until grep -qs "is ready" log; do
+        [ ! -s pid ] || { ${isRunning}; } || { tail -n 3 log >&2; exit 1; }
+        sleep 0.1
+      done
     fi`;
 }
 
