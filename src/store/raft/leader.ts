@@ -330,6 +330,7 @@ function checkQuorum(state: RaftState): boolean {
     id === state.options.id || (state.progress.get(id)?.isRecentlyActive ?? false);
   const result = voteResult(state.log.configuration.voters, isActive);
   for (const [member, progress] of state.progress) {
+    progress.wasActive = progress.isRecentlyActive;
     if (member !== state.options.id) progress.isRecentlyActive = false;
   }
   return result === "won";

@@ -31,6 +31,8 @@ export class Progress {
   pendingSnapshot = 0;
   /** The member answered since the leader last checked its quorum. */
   isRecentlyActive = false;
+  /** `isRecentlyActive` before that check. Only for reports, which must not call a member silent right after each check. */
+  wasActive = false;
   /** The newest read round that the member confirmed. */
   readRound = 0;
   /** The highest commit index that was sent to the member and may have arrived. */

@@ -88,7 +88,7 @@ export interface FollowerStatus {
   readonly member: MemberId;
   /** Highest index known to be durable on this member. */
   readonly match: number;
-  /** The member answered since the leader last checked its quorum, which happens once in each election timeout. */
+  /** The member answered within the last one or two election timeouts. */
   readonly isActive: boolean;
 }
 
@@ -360,7 +360,11 @@ export class Raft {
       get followers() {
         return [...progress]
           .filter(([member]) => member !== options.id)
-          .map(([member, { match, isRecentlyActive }]) => ({ member, match, isActive: isRecentlyActive }));
+          .map(([member, { match, isRecentlyActive, wasActive }]) => ({
+            member,
+            match,
+            isActive: isRecentlyActive || wasActive,
+          }));
       },
     };
   }
