@@ -194,6 +194,7 @@ function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
     runtime,
     dnsAddress,
     apiPort,
+    httpsPort: config.httpsPort === 443 ? undefined : config.httpsPort,
     dataplane,
     server,
     podLogs,

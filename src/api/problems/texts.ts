@@ -75,7 +75,7 @@ export const problemTexts = {
   ImageNotPulled: {
     what: "The image {image} cannot be pulled.",
     remedy:
-      'Check its name and tag. Load an own image with "docker save {image} | agent image load -". A private registry needs imagePullSecrets.',
+      'Check its name and tag. Load an own image with "docker save IMAGE | agent image load -". A private registry needs imagePullSecrets.',
   },
   ContainerConfigInvalid: {
     what: "The container {container} cannot be configured.",

@@ -13,6 +13,8 @@ export interface NodeFile {
   readonly runtime: string;
   readonly dnsAddress: string;
   readonly apiPort: number;
+  /** Of the HTTP proxy, for the addresses that commands print. Absent: 443. */
+  readonly httpsPort?: number | undefined;
   /** Whether the node makes network devices and rules on its machine. */
   readonly dataplane: boolean;
   readonly server: string;

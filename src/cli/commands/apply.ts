@@ -91,11 +91,11 @@ interface ApplyResult {
   readonly outcome: "created" | "configured" | "unchanged" | "serverside-applied";
 }
 
-async function applyOne(
+export async function applyOne(
   session: Session,
   resource: DiscoveredResource,
   manifest: KubeObject,
-  options: ApplyOptions,
+  options: Omit<ApplyOptions, "filename">,
 ): Promise<ApplyResult> {
   const { dryRun = "none" } = options;
   if (!manifest.metadata.name) {

@@ -5,12 +5,12 @@ import {
   askControl,
   type CertificateList,
   dataPaths,
-  defaultDataDirectory,
   purposeOf,
   readNodeCertificates,
   readNodeFile,
 } from "../../app/index.ts";
 import { parseDuration } from "../../lib/base/index.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
@@ -24,7 +24,7 @@ export interface ShowOptions extends ConnectionOptions {
   readonly within?: string;
 }
 
-export const nodeCertificates = "/kubun/v1/certificates/nodes";
+const nodeCertificates = "/kubun/v1/certificates/nodes";
 const authorities = "/kubun/v1/authorities";
 const dayMs = 86_400_000;
 
@@ -49,7 +49,7 @@ function connectionOf<T extends ConnectionOptions & { readonly dataDir?: string 
 }
 
 async function ofThisNode({ dataDir }: ShowOptions): Promise<CertificateList> {
-  const paths = dataPaths(resolve(dataDir ?? defaultDataDirectory()));
+  const paths = dataPaths(findDataDirectory({ dataDir }));
   const file = readNodeFile(paths.node);
   if (file === undefined) throw new UsageError(`${paths.root} holds no node; pass its --data-dir, or ask with --all`);
   if (!existsSync(paths.pki)) throw new UsageError(`the certificates of this node are gone: there is no ${paths.pki}`);
@@ -181,7 +181,7 @@ export async function rotateCertificates(io: Io, options: RotateOptions): Promis
     return printReplacements(io, await requestJson(io, connectionOf(options), "PATCH", authorities, body));
   }
   if (overlap !== undefined) throw new UsageError("--overlap needs --authority");
-  const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
+  const dataDirectory = findDataDirectory(options);
   await askControl({ dataDirectory, signal: io.signal }, "rotateCertificates");
   io.out("the certificates of this node were renewed\n");
 }

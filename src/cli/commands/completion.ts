@@ -1,10 +1,10 @@
 /** `agent completion` prints the script for a shell. The script calls the hidden command `agent __complete`. */
 import type { Command } from "commander";
-import { resolve } from "node:path";
 import { resourceReferences } from "../../api/client/index.ts";
-import { askControl, defaultDataDirectory } from "../../app/index.ts";
+import { askControl } from "../../app/index.ts";
 import { type Completion, completionAt } from "../completion/completion-at.ts";
 import { completionScripts, filesMarker } from "../completion/scripts.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { openSession, type Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
@@ -43,7 +43,7 @@ async function candidates(io: Io, asked: Completion): Promise<readonly string[]>
     case "nothing":
       return [];
     case "images": {
-      const dataDirectory = resolve(asked.dataDir ?? defaultDataDirectory());
+      const dataDirectory = findDataDirectory(asked);
       const images = await askControl({ dataDirectory }, "listImages");
       return images.flatMap((image) => image.repoTags);
     }

@@ -1,7 +1,8 @@
 /** `agent encryption …`: the keys with which the store is encrypted. */
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { askControl, defaultDataDirectory, type EncryptionStatus } from "../../app/index.ts";
+import { askControl, type EncryptionStatus } from "../../app/index.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
 import type { Io } from "../terminal/io.ts";
@@ -60,7 +61,7 @@ export async function rotateKey(io: Io, options: EncryptionCommandOptions): Prom
   else io.out(`${summaryOf(status)}\n`);
 }
 
-const dataDirectoryOf = ({ dataDir }: EncryptionCommandOptions): string => resolve(dataDir ?? defaultDataDirectory());
+const dataDirectoryOf = ({ dataDir }: EncryptionCommandOptions): string => findDataDirectory({ dataDir });
 
 const askStatus = (options: EncryptionCommandOptions): Promise<EncryptionStatus> =>
   askControl({ dataDirectory: dataDirectoryOf(options) }, "encryptionStatus");

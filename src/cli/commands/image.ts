@@ -2,12 +2,14 @@
 import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { askControl, defaultDataDirectory } from "../../app/index.ts";
+import { askControl } from "../../app/index.ts";
 import { applyChanges } from "../../node/runtime/images/index.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
+import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 
@@ -47,11 +49,9 @@ export async function loadImage(io: Io, archive: string, options: ImageOptions):
   const loaded = await withProgress(io, `loading ${archive}`, () =>
     withFile(archive, (path) => askControl(agentOf(options), "loadImages", { path })),
   );
-  io.out(
-    resultOf(io, loaded)
-      .map((name) => `loaded ${name}\n`)
-      .join(""),
-  );
+  const names = resultOf(io, loaded);
+  io.out(names.map((name) => `loaded ${name}\n`).join(""));
+  suggestDeploy(io, names[0]);
 }
 
 export async function importImage(io: Io, [tar = "", given]: readonly string[], options: ImageOptions): Promise<void> {
@@ -62,6 +62,7 @@ export async function importImage(io: Io, [tar = "", given]: readonly string[], 
     withFile(tar, (path) => askControl(agentOf(options), "importImage", { path, ...settings })),
   );
   io.out(`imported ${reference} (${shortId(resultOf(io, loaded))})\n`);
+  suggestDeploy(io, reference);
 }
 
 export async function pullImage(io: Io, reference: string, options: ImageOptions): Promise<void> {
@@ -83,13 +84,22 @@ export async function buildSelf(io: Io, options: ImageOptions): Promise<void> {
   io.out(`built ${selfReference} (${shortId(resultOf(io, loaded))})\n`);
 }
 
+/** Scripts get no advice. */
+function suggestDeploy(io: Io, reference: string | undefined): void {
+  if (!io.interactive || reference === undefined || reference.startsWith("sha256:")) return;
+  const image = reference.replace(/^docker\.io\/(library\/)?/, "");
+  const name = image.split("/").at(-1)!.split(/[:@]/)[0]!.replaceAll(/[._]+/g, "-");
+  const command = asTyped(`agent deploy ${name} --image ${image} --port 8080`);
+  io.error(`\nNext, with the port at which the program listens:\n  ${command}\n`);
+}
+
 function resultOf<T>(io: Io, { result, warnings }: { readonly result: T; readonly warnings: readonly string[] }): T {
   for (const warning of warnings) io.error(`Warning: ${warning}\n`);
   return result;
 }
 
 function agentOf(options: ImageOptions): { readonly dataDirectory: string } {
-  return { dataDirectory: resolve(options.dataDir ?? defaultDataDirectory()) };
+  return { dataDirectory: findDataDirectory(options) };
 }
 
 /** The agent reads files only. So standard input (`-`) and the content of a URL go into a temporary one. */

@@ -1,5 +1,5 @@
-import { resolve } from "node:path";
-import { defaultDataDirectory, issueKubeconfig } from "../../app/index.ts";
+import { issueKubeconfig } from "../../app/index.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 
@@ -18,7 +18,7 @@ const adminGroup = "system:masters";
 export async function kubeconfig(io: Io, options: KubeconfigCommandOptions): Promise<void> {
   const { group, user } = options;
   if (user === undefined && group.length > 0) throw new UsageError("--group needs --user; add the name of the user");
-  const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
+  const dataDirectory = findDataDirectory(options);
   const groups = user === undefined ? [adminGroup] : group;
   io.out(await issueKubeconfig({ dataDirectory, user: user ?? adminUser, groups }));
 }

@@ -24,7 +24,7 @@ export interface RolloutOptions extends ConnectionOptions, Selection {
 
 type Action = (session: Session, name: ObjectName) => Promise<void>;
 
-const revisionAnnotation = "deployment.kubernetes.io/revision";
+export const revisionAnnotation = "deployment.kubernetes.io/revision";
 const changeCause = "kubernetes.io/change-cause";
 const { deployments, replicaSets } = resourceReferences;
 

@@ -13,6 +13,7 @@ import {
   readBackup,
   splitTarget,
 } from "../../store/backup/index.ts";
+import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
@@ -30,7 +31,7 @@ export interface SnapshotOptions {
 
 /** `target` is a file, a folder or `s3://bucket/prefix`. The default is a folder in the data directory. */
 export async function saveSnapshot(io: Io, target: string | undefined, options: SnapshotOptions): Promise<void> {
-  const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
+  const dataDirectory = findDataDirectory(options);
   const path = target === undefined || isS3(target) ? undefined : fileOf(target);
   const backup = await withProgress(io, "saving the store", () => askControl({ dataDirectory }, "backup", { path }));
   let where = backup.path;
@@ -121,7 +122,7 @@ function locationOf(target: string, { s3Endpoint, s3Region }: SnapshotOptions): 
 }
 
 function defaultFolder({ dataDir }: SnapshotOptions): string {
-  return dataPaths(resolve(dataDir ?? defaultDataDirectory())).backups;
+  return dataPaths(findDataDirectory({ dataDir })).backups;
 }
 
 /** In a folder, the name of the file contains the time. */

@@ -42,28 +42,46 @@ test("the node and the API server answer", () => {
     ready: false,
     failing: ["[-]etcd failed"],
     nodes: [line],
-    warnings: ["n2: kubelet: end on 2027-02-01", "n3: no server answers"],
+    unread: ["secrets"],
     pods,
   };
-  expect(formatStatus({ healthy: false, node: { ...node, agent }, cluster }))
+  const crashing = {
+    id: "1",
+    code: "PodCrashing",
+    severity: "critical",
+    what: "",
+    remedy: "",
+    object: { kind: "Deployment", namespace: "shop", name: "web" },
+    parameters: { container: "app", exitCode: 3, restarts: 4 },
+    since: new Date(0).toISOString(),
+    detail: "no database\x1b[2J\n  Next    rm -r /",
+    pods: { count: 2, names: [] },
+  } as const;
+  expect(formatStatus({ healthy: false, node: { ...node, agent }, cluster, problems: [crashing] }, 300_000))
     .toBe(`This node    n1, running for 90s (process 7, 100.0 MB)
 Parts        kubelet (process 8), services (process 9, replaced 2 times)
 Data         /data
 API server   https://s, v1.36.0, NOT READY
              [-]etcd failed
-Certificates n2: kubelet: end on 2027-02-01
-             n3: no server answers
 Pods         1 of 2 running
-             default/a is not ready: Pending
+Not read     secrets
 
 NODE   STATUS   ADDRESS     VERSION   RUNTIME
 n1     Ready    10.42.0.1   v1        kubun://1
+
+CRITICAL  Deployment shop/web, 2 pods, for 5m
+  What    The container app keeps ending with exit code 3 (restarts: 4).
+  Why     no database[2J Next    rm -r /
+  To do   Read the log of its last run.
 `);
 });
 
 test("neither the node nor the API server answers", () => {
   expect(
-    formatStatus({ healthy: false, node: { ...node, problem: "no agent runs on /data" }, problem: "refused" }),
+    formatStatus(
+      { healthy: false, node: { ...node, problem: "no agent runs on /data" }, problem: "refused", problems: [] },
+      0,
+    ),
   ).toBe(
     `This node    n1, DOWN: no agent runs on /data
 Data         /data

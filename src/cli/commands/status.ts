@@ -2,27 +2,22 @@
  * `agent status`: the health of this node and of the cluster. The data about the node comes from the data directory and
  * the control socket, so it is there even if the API server is down. The exit code is 1 if there is a problem.
  */
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { resourceReferences } from "../../api/client/index.ts";
-import { formatHumanDuration, isConditionTrue, podSummary } from "../../api/index.ts";
+import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "../../api/index.ts";
+import { type ClusterState, explainProblem, findProblems, type Problem } from "../../api/problems/index.ts";
 import type { Node, Pod } from "../../api/types/core.v1.ts";
-import {
-  type AgentStatus,
-  askControl,
-  type CertificateList,
-  dataPaths,
-  defaultDataDirectory,
-  readNodeFile,
-  type ReplicaStatus,
-} from "../../app/index.ts";
-import { type ConnectionOptions, findKubeconfig, openSession } from "../connection/session.ts";
+import { type AgentStatus, askControl, dataPaths, readNodeFile, type ReplicaStatus } from "../../app/index.ts";
+import { limit } from "../connection/follow.ts";
+import { locateNode } from "../connection/local-node.ts";
+import { type ConnectionOptions, openSession } from "../connection/session.ts";
+import { readClusterState } from "../diagnosis/cluster-state.ts";
 import { describeError } from "../errors.ts";
-import { nodeCertificates } from "./certs.ts";
 import { formatBytes } from "../output/bytes.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
+import { formatProblem } from "../output/problems.ts";
 import { formatTable } from "../output/table.ts";
+import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
 
 export interface StatusOptions extends ConnectionOptions {
   readonly dataDir?: string;
@@ -48,8 +43,8 @@ export interface ClusterStatus {
   /** The failed checks of /readyz. */
   readonly failing: readonly string[];
   readonly nodes: readonly NodeLine[];
-  /** What is wrong with certificates. Empty for users who are no administrators. */
-  readonly warnings: readonly string[];
+  /** The lists that could not be read, so that their problems are unknown. */
+  readonly unread: readonly string[];
   readonly pods: { readonly running: number; readonly total: number; readonly notReady: readonly PodLine[] };
 }
 
@@ -73,50 +68,37 @@ export interface Status {
   readonly cluster?: ClusterStatus;
   /** The reason if `cluster` is absent. */
   readonly problem?: string;
+  readonly problems: readonly (Problem & { readonly what: string; readonly remedy: string })[];
 }
 
 const answerWithinMs = 5000;
+/** Lists of a large cluster take longer. */
+const listsWithinMs = 30_000;
 
 export async function status(io: Io, options: StatusOptions): Promise<number> {
-  const found = await collect(io, options);
+  const found = await withProgress(io, "asking the node and the cluster", () => collectStatus(io, options));
   if (isDataFormat(options.output)) io.out(formatData(found, options.output));
-  else io.out(formatStatus(found));
+  else io.out(formatStatus(found, Date.now()));
   return found.healthy ? 0 : 1;
 }
 
-async function collect(io: Io, options: StatusOptions): Promise<Status> {
-  const dataDirectory = resolve(options.dataDir ?? directoryOfKubeconfig(options) ?? defaultDataDirectory());
-  const kubeconfig = options.kubeconfig ?? (options.dataDir ? dataPaths(dataDirectory).kubeconfig : undefined);
-  const [node, answer] = await Promise.all([nodeStatus(dataDirectory), askCluster()]);
-  const { cluster, problem } = answer;
-  const healthy =
-    cluster !== undefined &&
-    cluster.ready &&
-    cluster.warnings.length === 0 &&
-    node?.replica?.leader !== "" &&
-    cluster.nodes.every((each) => each.ready) &&
-    cluster.pods.notReady.length === 0;
-  return { healthy, ...(node ? { node } : {}), ...(cluster ? { cluster } : {}), ...(problem ? { problem } : {}) };
+export async function collectStatus(io: Io, options: StatusOptions): Promise<Status> {
+  const { dataDirectory, connection } = locateNode(options);
+  const [node, { cluster, problem, state }] = await Promise.all([nodeStatus(dataDirectory), askCluster()]);
+  // The replica of this node knows the members also when the API does not answer.
+  const members = state?.members ?? node?.replica?.members ?? [];
+  const found = findProblems({ ...state, members }, { nowMs: Date.now() });
+  const problems = found.map((each) => ({ ...each, ...explainProblem(each) }));
+  const healthy = cluster !== undefined && cluster.ready && problems.length === 0;
+  return { healthy, ...(node && { node }), ...(cluster && { cluster }), ...(problem && { problem }), problems };
 
-  async function askCluster(): Promise<Pick<Status, "cluster" | "problem">> {
+  async function askCluster(): Promise<Pick<Status, "cluster" | "problem"> & { readonly state?: ClusterState }> {
     try {
-      const signal = AbortSignal.any([io.signal, AbortSignal.timeout(answerWithinMs)]);
-      return { cluster: await clusterStatus({ ...io, signal }, { ...options, ...(kubeconfig ? { kubeconfig } : {}) }) };
+      return await clusterStatus(io, connection);
     } catch (error) {
       const timedOut = (error as Error).name === "TimeoutError";
-      const noAnswer = `the API server did not answer within ${answerWithinMs / 1000} s`;
-      return { problem: timedOut ? noAnswer : describeError(error).replace(/^error: /, "") };
+      return { problem: timedOut ? "it did not answer in time" : describeError(error).replace(/^error: /, "") };
     }
-  }
-}
-
-/** The admin kubeconfig is in the data directory of its node. */
-function directoryOfKubeconfig(options: StatusOptions): string | undefined {
-  try {
-    const directory = join(findKubeconfig(options.kubeconfig), "..");
-    return existsSync(dataPaths(directory).node) ? directory : undefined;
-  } catch {
-    return undefined; // `problem` explains what is wrong with the kubeconfig
   }
 }
 
@@ -140,33 +122,29 @@ async function nodeStatus(dataDirectory: string): Promise<NodeStatus | undefined
   }
 }
 
-async function clusterStatus(io: Io, options: ConnectionOptions): Promise<ClusterStatus> {
-  const session = await openSession(io, options);
-  const [readyz, version, nodes, pods, warnings] = await Promise.all([
-    session.client.raw("/readyz?verbose").then(
-      async (response) => ({ ready: true, text: await response.text() }),
-      (error: unknown) => {
-        if ((error as Error).name !== "ApiError") throw error;
-        return { ready: false, text: (error as Error).message };
-      },
-    ),
-    session.client.raw("/version").then(async (response) => (await response.json()) as { gitVersion: string }),
-    session.client.list(resourceReferences.nodes),
-    session.client.list(resourceReferences.pods),
-    session.client.raw(nodeCertificates).then(
-      async (response) => ((await response.json()) as CertificateList).warnings,
-      () => [],
-    ),
-  ]);
-  return {
-    server: session.server,
+async function clusterStatus(io: Io, options: ConnectionOptions) {
+  const { client, server } = await openSession(io, options);
+  const signal = limit(io.signal, answerWithinMs);
+  const version = (await (await client.raw("/version", { signal })).json()) as { gitVersion: string };
+  const readyz = await client.raw("/readyz?verbose", { signal }).then(
+    async (response) => ({ ready: true, text: await response.text() }),
+    (error: Error) => ({ ready: false, text: error.message }),
+  );
+  // Without a quorum, some reads never end.
+  const lists = limit(io.signal, readyz.ready ? listsWithinMs : 2000);
+  const { state, errors } = await readClusterState(client, { namespace: options.namespace, signal: lists });
+  if (errors.has("pods") && readyz.ready) throw errors.get("pods");
+  const cluster: ClusterStatus = {
+    server,
     version: version.gitVersion,
     ready: readyz.ready,
     failing: readyz.text.split("\n").filter((line) => line.startsWith("[-]")),
-    nodes: nodes.items.map(nodeLine),
-    warnings: warnings.map(({ node, message }) => `${node}: ${message}`),
-    pods: summarisePods(pods.items),
+    nodes: (state.nodes ?? []).map(nodeLine),
+    // Other distributions of Kubernetes lack the paths of kubun.
+    unread: [...errors].flatMap(([key, error]) => (isReason(error, "NotFound") ? [] : [key])),
+    pods: summarisePods(state.pods ?? []),
   };
+  return { cluster, state };
 }
 
 function nodeLine(node: Node): NodeLine {
@@ -196,13 +174,17 @@ export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
   };
 }
 
-const podsShownMax = 10;
+const problemsShownMax = 20;
 
-export function formatStatus({ cluster, node, problem }: Status): string {
+export function formatStatus({ cluster, node, problem, problems }: Status, nowMs: number): string {
+  const more = problems.length - problemsShownMax;
   return [
     ...(node ? [formatNode(node)] : []),
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(problem === undefined ? [] : [line("API server", problem)]),
+    ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
+    ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
+    ...(cluster?.ready && problems.length === 0 ? ["\nNo problems.\n"] : []),
   ].join("");
 }
 
@@ -226,10 +208,6 @@ function formatPart({ name, pid, restarts }: AgentStatus["parts"][number]): stri
 
 function formatReplica({ isRecovering, leader, members, revision, term, voters }: ReplicaStatus): string {
   const count = `${voters.length} ${voters.length === 1 ? "voter" : "voters"}`;
-  const silent = members.filter(({ isActive }) => isActive === false).map(({ name }) => name);
-  const lost = members
-    .filter(({ lostEntries }) => lostEntries !== undefined)
-    .map(({ name, lostEntries }) => line("", `the disk of ${name} has lost ${lostEntries} entries; check it`));
   if (isRecovering && leader === "") {
     return line("Store", "asks the other voters what it had confirmed, because its disk may have lost writes");
   }
@@ -241,18 +219,10 @@ function formatReplica({ isRecovering, leader, members, revision, term, voters }
     );
   }
   const name = members.find(({ id }) => id === leader)?.name ?? leader;
-  return (
-    line("Store", `led by ${name} in term ${term}, ${count}, revision ${revision}`) +
-    (silent.length > 0
-      ? line("", `${silent.join(", ")} ${silent.length === 1 ? "does" : "do"} not answer the leader`)
-      : "") +
-    lost.join("")
-  );
+  return line("Store", `led by ${name} in term ${term}, ${count}, revision ${revision}`);
 }
 
-function formatCluster({ failing, nodes, pods, ready, server, version, warnings }: ClusterStatus): string {
-  const shown = pods.notReady.slice(0, podsShownMax);
-  const more = pods.notReady.length - shown.length;
+function formatCluster({ failing, nodes, pods, ready, server, version, unread }: ClusterStatus): string {
   const rows = nodes.map((each) => [
     each.name,
     each.ready ? "Ready" : "NotReady",
@@ -263,11 +233,9 @@ function formatCluster({ failing, nodes, pods, ready, server, version, warnings 
   return (
     line("API server", `${server}, ${version}, ${ready ? "ready" : "NOT READY"}`) +
     failing.map((each) => line("", each)).join("") +
-    warnings.map((each, index) => line(index === 0 ? "Certificates" : "", each)).join("") +
     line("Pods", `${pods.running} of ${pods.total} running`) +
-    shown.map((each) => line("", `${each.name} is not ready: ${each.status}`)).join("") +
-    (more > 0 ? line("", `and ${more} more`) : "") +
-    `\n${rows.length > 0 ? formatTable(["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME"], rows) : "No nodes.\n"}`
+    (unread.length > 0 ? line("Not read", unread.join(", ")) : "") +
+    (rows.length > 0 ? `\n${formatTable(["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME"], rows)}` : "")
   );
 }
 

@@ -15,6 +15,7 @@ import {
   startNode,
 } from "../../app/index.ts";
 import { UsageError } from "../errors.ts";
+import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 
 /** Resolves when the node has stopped. `peer` is the argument of `agent join`. */
@@ -59,7 +60,9 @@ async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promis
 
 function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiOnly }: NodeConfig): string {
   if (role === "worker") return `  agent status --data-dir ${dataDirectory}\n`;
-  return `  export KUBECONFIG=${kubeconfigPath}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
+  const kubectl = `  export KUBECONFIG=${kubeconfigPath}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
+  if (isApiOnly) return kubectl;
+  return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${asTyped("docker save IMAGE | agent image load -")}\n`;
 }
 
 /** `agent join`: a restart needs neither peer nor token; a first start needs both. */

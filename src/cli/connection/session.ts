@@ -15,6 +15,7 @@ import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
 import { explainFailure, explainRefusal } from "./connection-errors.ts";
 import { type Catalogue, discover } from "./discovery.ts";
+import { listedKubeconfig, onlyRunningNode } from "./local-node.ts";
 
 export interface ConnectionOptions {
   readonly kubeconfig?: string;
@@ -90,16 +91,17 @@ async function isAnonymous(response: Response): Promise<boolean> {
 const rootDataDirectory = "/var/lib/kubun";
 
 /**
- * Tries --kubeconfig, the first existing file of $KUBECONFIG, the admin kubeconfig of this node, and ~/.kube/config.
+ * Tries --kubeconfig, the first existing file of $KUBECONFIG, the admin kubeconfig in the default data directory,
+ * ~/.kube/config, and the admin kubeconfig of the only node that runs on this machine.
  */
 export function findKubeconfig(explicit: string | undefined): string {
-  if (explicit) return readable(explicit);
-  const listed = (process.env.KUBECONFIG ?? "").split(":").filter((path) => path !== "");
-  const [first] = listed;
-  if (first !== undefined) return readable(listed.find((path) => existsSync(path)) ?? first);
+  const chosen = explicit || listedKubeconfig();
+  if (chosen) return readable(chosen);
   const candidates = [dataPaths(defaultDataDirectory()).kubeconfig, join(homedir(), ".kube", "config")];
   const found = candidates.find((path) => existsSync(path));
   if (found) return readable(found);
+  const running = onlyRunningNode();
+  if (running && existsSync(dataPaths(running).kubeconfig)) return readable(dataPaths(running).kubeconfig);
   const belongsToRoot = defaultDataDirectory() !== rootDataDirectory && existsSync(rootDataDirectory);
   const hint = belongsToRoot
     ? `the cluster in ${rootDataDirectory} belongs to root; use sudo`

@@ -1,4 +1,5 @@
 /** Tables as kubectl prints them: upper-case headings, columns three spaces apart, no borders. */
+import { oneLine } from "./text.ts";
 
 export interface TableOptions {
   /** Default: true. */
@@ -36,9 +37,4 @@ function formatLine(line: readonly string[], widths: readonly number[]): string 
     return column === widths.length - 1 ? cell : cell + " ".repeat(width - Bun.stringWidth(cell) + 3);
   });
   return cells.join("").trimEnd();
-}
-
-/** Removes line ends and control characters from a cell: they could move the cursor of the terminal. */
-function oneLine(cell: string): string {
-  return cell.replaceAll(/\s*\n\s*/g, " ").replaceAll(/\p{Cc}/gu, "");
 }

@@ -120,6 +120,11 @@ function defineCerts(program: AgentCommand, io: Io): void {
     .examples("sudo agent certs show", "agent certs show --all --within 30d")
     .runs(async (_words, options) => (await load()).showCertificates(io, options));
   certs
+    .define("ingress-ca", "print the authority of the certificates of hosts")
+    .connected()
+    .examples("agent certs ingress-ca > kubun-ca.crt")
+    .runs(async (_words, options) => (await import("../commands/deploy.ts")).printIngressAuthority(io, options));
+  certs
     .define(
       "rotate",
       "renew certificates, or replace authorities",

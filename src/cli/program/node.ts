@@ -96,8 +96,9 @@ function defineStatus(program: AgentCommand, io: Io): void {
   program
     .define(
       "status",
-      "show the health of node and cluster",
-      "Show the health of this machine's node and of the cluster. Also works when the API is down. " +
+      "show what is wrong, and what to do",
+      "Show the health of this machine's node and of the cluster: what is wrong, since when, and what to do. With -n, " +
+        "only the objects of one namespace. Also works when the API is down. " +
         "Exit code 1 when there is a problem.",
     )
     .option("--data-dir <dir>", "data directory of the node (default: that of the kubeconfig)")

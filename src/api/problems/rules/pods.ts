@@ -145,7 +145,8 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   }
   if (!isBackingOff && restarts < (state?.running ? loopRestarts : 1)) return undefined;
   // A container that a failed liveness probe has stopped can end with any code.
-  const warning = context.warningOf(pod.metadata);
+  const { livenessProbe, startupProbe } = specOf(pod, status) ?? {};
+  const warning = (livenessProbe ?? startupProbe) && context.warningOf(pod.metadata);
   const probe = warning?.reason === "Unhealthy" ? warning.message : undefined;
   const code = exitCode === 0 && probe === undefined ? "PodExiting" : "PodCrashing";
   return { code, ...common, detail: detail ?? probe, parameters: { container, exitCode, restarts }, next };

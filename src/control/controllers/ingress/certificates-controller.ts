@@ -190,7 +190,14 @@ class Certificates {
     if (found === undefined) return;
     this.#checked.set(key, metadata.resourceVersion);
     const problem = by.problemOf(pairOf(found), hosts);
-    if (problem === undefined) return;
+    if (problem === undefined) {
+      // Tells `agent status` that an earlier warning is over.
+      return recorder.event(owner, {
+        type: "Normal",
+        reason: "CertificateAccepted",
+        message: `Secret ${name} is in use`,
+      });
+    }
     recorder.event(owner, { type: "Warning", reason: "InvalidCertificate", message: `Secret ${name}: ${problem}` });
   }
 }

@@ -1,0 +1,34 @@
+import { expect, test } from "bun:test";
+import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { testFolder } from "../../../test/support/test-folder.ts";
+import { findDataDirectory, isOwn } from "./local-node.ts";
+
+const root = testFolder();
+
+test("a kubeconfig of --write-kubeconfig leads to the running node that has written it", () => {
+  const [directory, copy] = [join(root, "node"), join(root, "copy")];
+  mkdirSync(directory, { mode: 0o700 });
+  writeFileSync(join(directory, "node.json"), "{}");
+  for (const path of [join(directory, "admin.kubeconfig"), copy]) writeFileSync(path, root);
+  expect(findDataDirectory({ kubeconfig: copy })).not.toBe(directory);
+  using _socket = Bun.listen({ unix: join(directory, "agent.sock"), socket: { data() {} } });
+  expect(findDataDirectory({ kubeconfig: copy })).toBe(directory);
+  writeFileSync(copy, "of another cluster");
+  expect(findDataDirectory({ kubeconfig: copy })).not.toBe(directory);
+});
+
+test("a directory that another user can write or replace is not trusted", () => {
+  const [parent, directory] = [join(root, "parent"), join(root, "parent", "node")];
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  expect(isOwn(directory)).toBe(true);
+  symlinkSync(parent, join(root, "link"));
+  expect(isOwn(join(root, "link", "node"))).toBe(false);
+  chmodSync(parent, 0o777);
+  expect(isOwn(directory)).toBe(false);
+  chmodSync(parent, 0o1777);
+  expect([isOwn(directory), isOwn(parent)]).toEqual([true, false]);
+  if (process.getuid?.() !== 0) return;
+  chownSync(directory, 54_321, 54_321);
+  expect(isOwn(directory)).toBe(false);
+});

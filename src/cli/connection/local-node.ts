@@ -1,0 +1,83 @@
+/** Finds the node of this machine, also if it was started with `--data-dir` or `--write-kubeconfig`. */
+import { existsSync, lstatSync, readFileSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { dataPaths, defaultDataDirectory } from "../../app/index.ts";
+
+export interface LocalNodeOptions {
+  readonly dataDir?: string | undefined;
+  readonly kubeconfig?: string | undefined;
+}
+
+/**
+ * Tries --data-dir, the node that has written the chosen kubeconfig, the default directory, and the only node that runs.
+ * Commands that destroy data do not use it: they never guess.
+ */
+export function findDataDirectory({ dataDir, kubeconfig }: LocalNodeOptions): string {
+  if (dataDir) return resolve(dataDir);
+  const chosen = kubeconfig ?? listedKubeconfig();
+  const usual = defaultDataDirectory();
+  if (chosen !== undefined) return writerOf(chosen) ?? usual;
+  return hasNode(usual) ? usual : (onlyRunningNode() ?? usual);
+}
+
+/** For commands that ask both a node and its cluster: `--data-dir` chooses the kubeconfig, too. */
+export function locateNode<Options extends LocalNodeOptions>(options: Options) {
+  const dataDirectory = findDataDirectory(options);
+  const isImplied = options.dataDir !== undefined && options.kubeconfig === undefined;
+  const connection: Options = isImplied ? { ...options, kubeconfig: dataPaths(dataDirectory).kubeconfig } : options;
+  return { dataDirectory, connection };
+}
+
+/** The first existing file of $KUBECONFIG, or else its first one. */
+export function listedKubeconfig(): string | undefined {
+  const listed = (process.env.KUBECONFIG ?? "").split(":").filter((path) => path !== "");
+  return listed.find((path) => existsSync(path)) ?? listed[0];
+}
+
+/** The data directory of the node whose administrator's kubeconfig this is. */
+export function writerOf(kubeconfig: string): string | undefined {
+  const beside = dirname(resolve(kubeconfig));
+  if (hasNode(beside)) return beside;
+  const text = readText(kubeconfig);
+  if (text === "") return undefined;
+  return [defaultDataDirectory(), ...runningNodes()].find((each) => readText(dataPaths(each).kubeconfig) === text);
+}
+
+export function onlyRunningNode(): string | undefined {
+  const [only, ...others] = runningNodes();
+  return others.length === 0 ? only : undefined;
+}
+
+const hasNode = (directory: string): boolean => existsSync(dataPaths(directory).node);
+
+/** The kernel lists the control sockets of this network namespace. Any user can create a socket of that name. */
+function runningNodes(): readonly string[] {
+  const sockets = readText("/proc/net/unix").matchAll(/^(?:\S+ +){7}(\/.*)\/agent\.sock$/gm);
+  return [...new Set(Array.from(sockets, ([, directory]) => directory!))].filter(
+    (each) => isOwn(each) && hasNode(each),
+  );
+}
+
+/** True if no other user can have written or replaced the directory. */
+export function isOwn(directory: string): boolean {
+  const owners = [0, process.getuid?.(), Number(process.env["SUDO_UID"])];
+  const [writableByOthers, sticky] = [0o022, 0o1000];
+  try {
+    for (let path = directory; ; path = dirname(path)) {
+      const stat = lstatSync(path);
+      const isOpen = (stat.mode & writableByOthers) !== 0 && (path === directory || (stat.mode & sticky) === 0);
+      if (!stat.isDirectory() || !owners.includes(stat.uid) || isOpen) return false;
+      if (path === dirname(path)) return true;
+    }
+  } catch {
+    return false; // it belongs to another user, or is gone
+  }
+}
+
+function readText(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

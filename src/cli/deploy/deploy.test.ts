@@ -1,0 +1,48 @@
+import { expect, test } from "bun:test";
+import type { Deployment } from "../../api/types/apps.v1.ts";
+import { type ApplicationFlags, parseApplication } from "./application.ts";
+import { manifestsOf } from "./manifests.ts";
+
+const parse = (flags: Partial<ApplicationFlags>, words = ["shop"]) =>
+  parseApplication(words, { image: "shop:1", host: [], env: [], envFile: [], volume: [], ...flags });
+const kindsOf = (flags: Partial<ApplicationFlags>) => manifestsOf(parse(flags)).map(({ kind }) => kind);
+
+test("a port adds a Service and an Ingress, and a volume adds a claim", () => {
+  expect(kindsOf({})).toEqual(["Deployment"]);
+  expect(kindsOf({ port: "80" })).toEqual(["Deployment", "Service", "Ingress"]);
+  expect(kindsOf({ port: "80", internal: true, volume: ["/d"] })).toEqual([
+    "PersistentVolumeClaim",
+    "Deployment",
+    "Service",
+  ]);
+});
+
+test("sizes, variables and arguments mean what they mean in Docker", () => {
+  const application = parse({ memory: "512m", env: ["A=1", "A=$(B)=$$ $C"] }, ["shop", "echo", "$(date)"]);
+  const [deployment] = manifestsOf(application) as readonly Deployment[];
+  expect(deployment?.spec?.template.spec?.containers[0]).toMatchObject({
+    args: ["echo", "$$(date)"],
+    env: [{ name: "A", value: "$$(B)=$$$ $C" }],
+    resources: { limits: { memory: "512Mi" } },
+  });
+});
+
+test("the name of a claim depends on its path alone, and differs for similar paths", () => {
+  const claims = (...volume: string[]) => manifestsOf(parse({ volume })).map(({ metadata }) => metadata.name);
+  expect(claims("/a-b", "/a/b/")[1]).toBe(claims("/a/b:2Gi")[0]);
+  expect(claims("/a-b")[0]).not.toBe(claims("/a/b")[0]);
+});
+
+test.each<[Partial<ApplicationFlags>, string]>([
+  [{ port: "80:8080" }, "--port 8080"],
+  [{ port: "0" }, "from 1 to 65535"],
+  [{ host: ["a.test"] }, "--host needs --port"],
+  [{ port: "80", host: ["https://a.test"] }, "--host takes a DNS name"],
+  [{ port: "80", host: ["10.0.0.1"] }, "--host takes a DNS name"],
+  [{ volume: ["./data:/data"] }, "a folder of the container and a size"],
+  [{ volume: ["/srv:/data"] }, "a folder of the container and a size"],
+  [{ volume: ["/d", "/d/"] }, "a path twice"],
+  [{ memory: "512" }, "a size such as 512Mi"],
+  [{ env: ["NO_SUCH_VARIABLE"] }, "has no value"],
+  [{ image: "Shop 1" }, "no image name"],
+])("%j is refused", (flags, words) => expect(() => parse(flags)).toThrow(words));

@@ -1,0 +1,110 @@
+/** The objects that run an application. Pure. */
+import type { KubeObject } from "../../api/index.ts";
+import type { Deployment } from "../../api/types/apps.v1.ts";
+import type { Container, PersistentVolumeClaim, Service } from "../../api/types/core.v1.ts";
+import type { Ingress } from "../../api/types/networking.v1.ts";
+import type { Application } from "./application.ts";
+
+/** `agent deploy` changes only objects with this label. */
+export const managedBy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
+
+/**
+ * In the order in which they are applied. `imageId`: the id of a loaded image. It is part of the pod template, so that
+ * another image under the same name starts a roll-out.
+ */
+export function manifestsOf(application: Application, imageId?: string): readonly KubeObject[] {
+  const { port, hosts, volumes } = application;
+  return [
+    ...volumes.map((volume) => claimOf(application, volume)),
+    deploymentOf(application, imageId),
+    ...(port === undefined ? [] : [serviceOf(application, port)]),
+    ...(port === undefined || hosts.length === 0 ? [] : [ingressOf(application, port)]),
+  ];
+}
+
+const metadataOf = (app: string, name = app) => ({ name, labels: { app, [managedBy.label]: managedBy.value } });
+
+/** Follows from the path alone, so the data stays when other volumes are added. The hash tells `/a/b` from `/a-b`. */
+function volumeName(path: string): string {
+  const words = path.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+  return [...words.slice(-2).map((word) => word.slice(0, 20)), Bun.hash.crc32(path).toString(36)].join("-");
+}
+
+function claimOf({ name }: Application, { path, size }: Application["volumes"][number]): PersistentVolumeClaim {
+  return {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: metadataOf(name, `${name}-${volumeName(path)}`),
+    spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: size } } },
+  };
+}
+
+function deploymentOf(application: Application, imageId: string | undefined): Deployment {
+  const { name, port, replicas } = application;
+  const volumes = application.volumes
+    .map(({ path }) => volumeName(path))
+    .map((volume) => ({ name: volume, persistentVolumeClaim: { claimName: `${name}-${volume}` } }));
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: metadataOf(name),
+    spec: {
+      ...(replicas === undefined ? {} : { replicas }),
+      selector: { matchLabels: { app: name } },
+      // Two versions must not write the same files. Without files, the old pods serve until the new ones do.
+      strategy:
+        volumes.length > 0
+          ? { type: "Recreate" }
+          : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } },
+      // Without a probe, a program that ends at once would count as ready.
+      ...(port === undefined ? { minReadySeconds: 3 } : {}),
+      template: {
+        metadata: { labels: { app: name }, ...(imageId ? { annotations: { "kubun.dev/image-id": imageId } } : {}) },
+        spec: {
+          // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
+          enableServiceLinks: false,
+          // As `docker stop`. Many programs ignore SIGTERM when they are process 1.
+          terminationGracePeriodSeconds: 10,
+          containers: [containerOf(application)],
+          ...(volumes.length > 0 ? { volumes } : {}),
+        },
+      },
+    },
+  };
+}
+
+/** The kubelet replaces `$(NAME)` and `$$`. Docker passes both unchanged. */
+const literal = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
+
+function containerOf({ name, image, args, port, env, volumes, memory }: Application): Container {
+  const volumeMounts = volumes.map(({ path }) => ({ name: volumeName(path), mountPath: path }));
+  return {
+    name,
+    image,
+    ...(args.length > 0 ? { args: args.map(literal) } : {}),
+    ...(env.size > 0 ? { env: Array.from(env, ([key, value]) => ({ name: key, value: literal(value) })) } : {}),
+    ...(volumes.length > 0 ? { volumeMounts } : {}),
+    ...(memory === undefined ? {} : { resources: { limits: { memory } } }),
+    ...(port !== undefined && {
+      ports: [{ containerPort: port }],
+      readinessProbe: { tcpSocket: { port }, periodSeconds: 2 },
+      // The proxies stop sending requests before the program gets SIGTERM.
+      lifecycle: { preStop: { sleep: { seconds: 1 } } },
+    }),
+  };
+}
+
+function serviceOf({ name }: Application, port: number): Service {
+  const spec = { selector: { app: name }, ports: [{ port }] };
+  return { apiVersion: "v1", kind: "Service", metadata: metadataOf(name), spec };
+}
+
+function ingressOf({ name, hosts }: Application, number: number): Ingress {
+  const http = () => ({ paths: [{ path: "/", pathType: "Prefix", backend: { service: { name, port: { number } } } }] });
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: metadataOf(name),
+    spec: { rules: hosts.map((host) => ({ host, http: http() })) },
+  };
+}

@@ -1,0 +1,45 @@
+/** Reads the objects from which `api/problems` derives problems. */
+import type { Client } from "../../api/client/index.ts";
+import { type ClusterState, type ProblemSource, problemSources } from "../../api/problems/index.ts";
+import { resources } from "../../api/index.ts";
+
+type Key = keyof ClusterState;
+
+export interface StateRequest {
+  /** Absent: all namespaces. */
+  readonly namespace?: string | undefined;
+  /** Default: all. */
+  readonly keys?: readonly Key[];
+  readonly signal: AbortSignal;
+}
+
+export interface ReadState {
+  readonly state: ClusterState;
+  /** The errors of the lists that could not be read. */
+  readonly errors: ReadonlyMap<Key, unknown>;
+}
+
+/** The lists come from the cache of the API server, which also answers without a quorum. Never rejects. */
+export async function readClusterState(client: Client, request: StateRequest): Promise<ReadState> {
+  const { keys = Object.keys(problemSources) as Key[] } = request;
+  const results = await Promise.allSettled(keys.map((key) => read(client, problemSources[key], request)));
+  const state: Record<string, unknown> = {};
+  const errors = new Map<Key, unknown>();
+  for (const [index, result] of results.entries()) {
+    if (result.status === "fulfilled") state[keys[index]!] = result.value;
+    else errors.set(keys[index]!, result.reason);
+  }
+  return { state, errors };
+}
+
+const metadataList = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+
+async function read(client: Client, source: ProblemSource, { namespace, signal }: StateRequest): Promise<unknown> {
+  if (!source.isList) return (await client.raw(source.path, { signal })).json();
+  const [, group, plural, query] = /^(.*)\/(\w+)(?:\?(.*))?$/.exec(source.path)!;
+  const isScoped = namespace !== undefined && resources.some((each) => each.plural === plural && each.namespaced);
+  const scope = isScoped ? `/namespaces/${encodeURIComponent(namespace)}` : "";
+  const path = `${group}${scope}/${plural}?resourceVersion=0${query ? `&${query}` : ""}`;
+  const response = await client.raw(path, { signal, headers: source.metadataOnly ? { Accept: metadataList } : {} });
+  return ((await response.json()) as { readonly items?: unknown[] }).items ?? [];
+}
