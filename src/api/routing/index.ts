@@ -4,7 +4,6 @@ export {
   ingressController,
   keyOfOwner,
   ownClassName,
-  planIngresses,
   servedIngresses,
   thumbprintAnnotation,
 } from "./ingress.ts";
@@ -19,6 +18,7 @@ export {
 } from "./gateway/facts.ts";
 export type { GatewayPlan } from "./gateway/plan.ts";
 export { ownEndpoints, ownService, ownServiceOf } from "./gateway/own-address.ts";
+export { addedClaims, claimsOf, displacedClaim, type HostObjects } from "./host-takeover.ts";
 export { TooMuchWorkError } from "./pattern.ts";
 export type { RoutingPlan } from "./plan.ts";
 export type * from "./route.ts";

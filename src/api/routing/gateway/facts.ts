@@ -44,7 +44,7 @@ export interface GatewayFacts extends GatewayObjects {
 export const gatewayController = "kubun.dev/gateway";
 
 /** Whether kubun serves the Gateway. */
-export const isServedGateway = ({ spec }: Gateway, classes: Objects<GatewayClass>): boolean =>
+export const isServedGateway = ({ spec }: Gateway, classes: Pick<Objects<GatewayClass>, "get">): boolean =>
   classes.get(spec.gatewayClassName)?.spec.controllerName === gatewayController;
 
 /** Whether an object may refer to one in another namespace. */

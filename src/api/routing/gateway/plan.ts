@@ -235,7 +235,7 @@ function isAllowed(
 }
 
 /** The hosts that both the listener and the route name. */
-function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {
+export function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {
   if (hostnames.length === 0) return [listener];
   return hostnames.flatMap((host) => {
     if (listener === "" || listener === host || isBelow(host, listener)) return [host];

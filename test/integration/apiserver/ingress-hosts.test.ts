@@ -1,0 +1,59 @@
+/** The admission plugin IngressHosts with Gateways. The namespace `default` attacks with objects that are older. */
+import { expect, test } from "bun:test";
+import { gatewayDefinitions } from "../../../src/api/index.ts";
+import { define, startCustomCluster } from "../custom-resources/definitions.ts";
+import { mergePatch } from "./fixtures.ts";
+
+const gatewayApi = "/apis/gateway.networking.k8s.io/v1";
+const networking = "/apis/networking.k8s.io/v1";
+const gateways = `${gatewayApi}/namespaces/default/gateways`;
+const routes = `${gatewayApi}/namespaces/default/httproutes`;
+const ingresses = `${networking}/namespaces/default/ingresses`;
+const ofVictim = (path: string) => path.replace("default", "kube-public");
+
+const listeners = (hostname?: string) => [{ name: "http", port: 80, protocol: "HTTP", hostname }];
+const gateway = (hostname?: string) => ({ gatewayClassName: "own", listeners: listeners(hostname) });
+const ingress = (host: string) => ({
+  ingressClassName: "own",
+  defaultBackend: { service: { name: "web", port: { number: 80 } } },
+  rules: [{ host }],
+});
+
+test("no change of a route, a Gateway or an Ingress takes a host from another namespace", async () => {
+  await using cluster = await startCustomCluster();
+  const { api } = cluster;
+  for (const each of gatewayDefinitions()) await define(cluster, each);
+  const outcome = async (...request: Parameters<typeof api.call>): Promise<string> => {
+    const { code, body } = await api.call(...request);
+    return code < 300 ? "done" : body.message.replace(/.* is forbidden: /, "");
+  };
+  const create = (path: string, kind: string, name: string, spec: object) => {
+    const apiVersion = path.split("/").slice(2, 4).join("/");
+    return outcome("POST", path, { apiVersion, kind, metadata: { name }, spec });
+  };
+  const patch = (path: string, spec: object) => outcome("PATCH", path, { spec }, mergePatch);
+  const setUp = [
+    await create(`${networking}/ingressclasses`, "IngressClass", "own", { controller: "kubun.dev/ingress" }),
+    await create(`${gatewayApi}/gatewayclasses`, "GatewayClass", "own", { controllerName: "kubun.dev/gateway" }),
+    await create(gateways, "Gateway", "old", gateway()),
+    await create(routes, "HTTPRoute", "named", { parentRefs: [{ name: "old" }], hostnames: ["own.test"] }),
+    await create(routes, "HTTPRoute", "any", { parentRefs: [{ name: "old" }, { name: "later" }] }),
+    await create(ingresses, "Ingress", "old", ingress("mine.test")),
+    await create(ofVictim(ingresses), "Ingress", "shop", ingress("shop.test")),
+    await create(ofVictim(gateways), "Gateway", "blog", gateway()),
+    await create(ofVictim(routes), "HTTPRoute", "blog", { parentRefs: [{ name: "blog" }], hostnames: ["blog.test"] }),
+  ];
+  expect(new Set(setUp)).toEqual(new Set(["done"]));
+
+  for (const host of ["shop.test", "blog.test"]) {
+    const refusal = `the host ${host} belongs to the namespace kube-public`;
+    expect(await patch(`${routes}/named`, { hostnames: [host] })).toBe(refusal);
+    expect(await patch(`${gateways}/old`, { listeners: listeners(host) })).toBe(refusal);
+    expect(await create(gateways, "Gateway", "later", gateway(host))).toBe(refusal);
+    expect(await patch(`${ingresses}/old`, ingress(host))).toBe(refusal);
+  }
+  expect(await patch(`${routes}/named`, { hostnames: ["free.test"] })).toBe("done");
+  // Routes of one Gateway share its hosts.
+  const parentRefs = [{ namespace: "kube-public", name: "blog" }];
+  expect(await patch(`${routes}/named`, { parentRefs, hostnames: ["blog.test"] })).toBe("done");
+});
