@@ -6,6 +6,7 @@ import { defaultAccess } from "./access-settings.ts";
 import { AdmissionChain } from "./admission/chain.ts";
 import { allPlugins, reuseDependencies } from "./admission/index.ts";
 import { createPluginContext } from "./admission/plugin-context.ts";
+import { StaticFolders } from "./admission/static/folders.ts";
 import { certificateCheck } from "./authn/client-certificates.ts";
 import { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import type { AuthorizerMode } from "./authz/authorizer.ts";
@@ -79,8 +80,9 @@ export function createParts(options: ApiServerOptions): ServerParts {
     return found !== undefined && ["", ...found.subresources.map(({ name }) => name)].includes(info.subresource);
   });
 
+  const staticFolders = new StaticFolders(world);
   const pluginContext = createPluginContext({
-    ...{ world, versions, objects, authorizer, roles, webhooks, sendReview, metrics },
+    ...{ world, versions, objects, authorizer, roles, webhooks, sendReview, metrics, staticFolders },
     async findStored(definition, key) {
       const found = await registry.find(definition, key);
       return found && registry.decode(definition, found);
@@ -99,17 +101,20 @@ export function createParts(options: ApiServerOptions): ServerParts {
     ...{ world, storage, versions, admission, fieldOwners, quota, lifecycles, large },
   });
 
+  const objectChanges = objects.changes(reuseDependencies);
   const usage = new UsageReader({ ...world, read: kubeletReader({ objects, registry, versions, kubelet }) });
 
   return {
     ...{ world, storage, past, limits, versions, cache, objects, registry, fieldOwners, admission, authorizer, tokens },
-    ...{ access, metrics, kubelet, usage, webhooks, backends, transport, large },
+    ...{ access, metrics, kubelet, usage, webhooks, backends, transport, large, staticFolders },
     messages: new MessageCache(world.clock),
     components: options.components ?? [],
     isAccepted: certificateCheck(storage, options.isAccepted),
     disruptionBudgets: new DisruptionBudgets(storage, versions),
     templateCache:
-      options.templateCache === false ? undefined : new TemplateCache(world.random, objects.changes(reuseDependencies)),
+      options.templateCache === false
+        ? undefined
+        : new TemplateCache(world.random, () => objectChanges() + staticFolders.changes),
   };
 }
 

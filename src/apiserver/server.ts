@@ -40,6 +40,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   const parts = createParts(options);
   await parts.admission.configure(options.admission ?? { enable: [], disable: [] }).catch((error: unknown) => {
     parts.access.close();
+    parts.staticFolders.close();
     parts.cache.close();
     throw error;
   });
@@ -76,6 +77,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       await idle(parts);
       stopPeriodicTasks();
       parts.access.close();
+      parts.staticFolders.close();
       parts.cache.close();
       parts.large.close();
       parts.messages.clear();

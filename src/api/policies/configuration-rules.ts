@@ -1,5 +1,5 @@
-/** Validation of the CEL expressions in webhook configurations and admission policies. */
-import { type FieldError, fieldErrorBody, type KubeObject, type ResourceDefinition } from "../index.ts";
+/** Validation of the names and CEL expressions of webhook configurations and admission policies. */
+import { type FieldError, fieldErrorBody, invalidValue, type KubeObject, type ResourceDefinition } from "../index.ts";
 import type {
   MutatingAdmissionPolicy,
   ValidatingAdmissionPolicy,
@@ -13,11 +13,19 @@ import { compileValidatingPolicy, validatingPolicyProblems } from "./validating.
 
 type Rules = Pick<ResourceDefinition, "validateCreate" | "validateUpdate">;
 
+/** The end of the names of policies, bindings and webhook configurations that come from files (KEP-5793). */
+export const staticNameSuffix = ".static.k8s.io";
+
+function validateName({ metadata: { name = "" } }: KubeObject): FieldError[] {
+  const detail = `names that end with ${staticNameSuffix} are reserved for static manifests`;
+  return name.endsWith(staticNameSuffix) ? [invalidValue("metadata.name", name, detail)] : [];
+}
+
 /** An update may keep expressions that do not compile, because an earlier version may have accepted them. */
 function rulesFrom<T extends KubeObject>(problems: (object: T) => readonly FieldError[]): Rules {
   const textsOf = (object: KubeObject) => problems(object as T).map((each) => [each, fieldErrorBody(each)] as const);
   return {
-    validateCreate: (object) => [...problems(object as T)],
+    validateCreate: (object) => [...validateName(object), ...problems(object as T)],
     validateUpdate: (next, old) => {
       const found = textsOf(next);
       if (found.length === 0) return [];
@@ -39,6 +47,8 @@ const webhooks = rulesFrom<ValidatingWebhookConfiguration & KubeObject>(({ webho
 export const configurationRules: Readonly<Record<string, Rules>> = {
   validatingwebhookconfigurations: webhooks,
   mutatingwebhookconfigurations: webhooks,
+  validatingadmissionpolicybindings: { validateCreate: validateName },
+  mutatingadmissionpolicybindings: { validateCreate: validateName },
   validatingadmissionpolicies: rulesFrom<ValidatingAdmissionPolicy & KubeObject>(({ spec }) =>
     validatingPolicyProblems(compileValidatingPolicy(spec ?? {})),
   ),

@@ -1,4 +1,4 @@
-export { configurationRules } from "./configuration-rules.ts";
+export { configurationRules, staticNameSuffix } from "./configuration-rules.ts";
 export { environmentOf, namespaceType, requestType } from "./environment.ts";
 export { atOnce, compileExpression, type Expression, ExpressionError, type Paused, run } from "./expression.ts";
 export { compileMatchConditions, conditionsMatch, type MatchConditions } from "./match-conditions.ts";

@@ -51,6 +51,7 @@ function isFor(plugin: AdmissionPlugin, request: AdmissionRequest): boolean {
 const withoutConfiguration: PluginConfiguration = {
   document: undefined,
   reviewServer: (path) => Promise.reject(new Error(`no kubeconfig ${path}`)),
+  readManifests: async () => [],
 };
 
 async function configure(plugin: AdmissionPlugin, given: PluginConfiguration | undefined): Promise<void> {

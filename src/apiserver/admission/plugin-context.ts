@@ -23,6 +23,7 @@ export interface PluginContextOptions {
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
   readonly metrics: Metrics;
+  readonly staticFolders: PluginContext["staticFolders"];
   readonly defaultTolerationSeconds: number;
   readonly externalIpRanges: readonly Cidr[] | undefined;
 }
@@ -78,6 +79,7 @@ export function createPluginContext(options: PluginContextOptions): PluginContex
     uuid: () => world.random.uuid(),
     defaultTolerationSeconds: options.defaultTolerationSeconds,
     externalIpRanges: options.externalIpRanges,
+    staticFolders: options.staticFolders,
     log: world.log,
     webhooks,
     sendReview: options.sendReview,

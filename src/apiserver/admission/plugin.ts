@@ -13,6 +13,7 @@ import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { ObjectKey } from "../registry/keys.ts";
 import type { UserInfo } from "../types.ts";
 import type { Reinvocation } from "./reinvocation.ts";
+import type { StaticFolders } from "./static/folders.ts";
 
 export interface AdmissionPlugin {
   /** Upstream's name, where upstream has the plugin. */
@@ -114,6 +115,7 @@ export interface PluginContext {
   turn(): Promise<void>;
   readonly defaultTolerationSeconds: number;
   readonly externalIpRanges: readonly Cidr[] | undefined;
+  readonly staticFolders: Pick<StaticFolders, "follow">;
   readonly log: Logger;
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
@@ -127,6 +129,13 @@ export interface PluginConfiguration {
   readonly document: unknown;
   /** The server of a kubeconfig. */
   reviewServer(path: string): Promise<ReviewServer>;
+  /** The YAML and JSON files of a folder, in the order of their names. */
+  readManifests(folder: string): Promise<readonly ManifestFile[]>;
+}
+
+export interface ManifestFile {
+  readonly path: string;
+  readonly text: string;
 }
 
 export interface AdmissionSettings {

@@ -2,6 +2,7 @@
 import type { World } from "../../lib/base/index.ts";
 import type { Past, Storage } from "../../store/mvcc/index.ts";
 import type { Access } from "../access.ts";
+import type { StaticFolders } from "../admission/static/folders.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { IsAccepted } from "../authn/client-certificates.ts";
@@ -40,6 +41,7 @@ export interface ServerParts {
   readonly authorizer: Authorizer;
   /** Also the authenticator of all bearer tokens: `access.tokens`. */
   readonly access: Access;
+  readonly staticFolders: StaticFolders;
   readonly tokens: ServiceAccountTokens;
   readonly components: readonly Pick<HealthCheck, "name" | "check">[];
   readonly kubelet: KubeletConnector;

@@ -1,5 +1,6 @@
 /** The admission plugins of a server, from its flags. */
-import { dirname, resolve } from "node:path";
+import { readdir, readFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import type { ApiServerOptions } from "../../apiserver/index.ts";
 import { readAdmissionConfig } from "../config/admission-config.ts";
 import type { NodeConfig } from "../config/config.ts";
@@ -10,7 +11,17 @@ export function admissionSettings(config: NodeConfig): NonNullable<ApiServerOpti
   const { admissionConfigFile: file, enabledAdmissionPlugins: enable, disabledAdmissionPlugins: disable } = config;
   if (file === undefined) return { enable, disable };
   const configurations = [...readAdmissionConfig(file)].map(([name, document]) => {
-    return [name, { document, reviewServer: (path: string) => reviewServer(resolve(dirname(file), path)) }] as const;
+    return [
+      name,
+      { document, reviewServer: (path: string) => reviewServer(resolve(dirname(file), path)), readManifests },
+    ] as const;
   });
   return { enable, disable, configurations: new Map(configurations) };
+}
+
+async function readManifests(folder: string) {
+  // Editors leave hidden files and backups with other endings.
+  const names = (await readdir(folder)).filter((name) => /^[^.].*\.(yaml|yml|json)$/i.test(name));
+  const paths = names.sort().map((name) => join(folder, name));
+  return Promise.all(paths.map(async (path) => ({ path, text: await readFile(path, "utf8") })));
 }

@@ -20,7 +20,7 @@ type Configuration = readonly [document: unknown, reviewServer?: PluginConfigura
 function plugins(configured: Readonly<Record<string, Configuration | undefined>>) {
   const none = () => Promise.reject(new Error("no kubeconfig in this test"));
   const configurations = Object.entries(configured).flatMap(([name, given]) =>
-    given ? [[name, { document: given[0], reviewServer: given[1] ?? none }] as const] : [],
+    given ? [[name, { document: given[0], reviewServer: given[1] ?? none, readManifests: none }] as const] : [],
   );
   return { admission: { enable: Object.keys(configured), disable: [], configurations: new Map(configurations) } };
 }

@@ -1,5 +1,5 @@
 /** Admission policies with their bindings. Policies are compiled when they are written, not when a request comes. */
-import type { KubeObject } from "../../../api/index.ts";
+import type { KubeObject, ResourceDefinition } from "../../../api/index.ts";
 import type {
   MatchResources,
   NamedRuleWithOperations,
@@ -8,6 +8,7 @@ import type {
 } from "../../../api/types/admissionregistration.v1.ts";
 import { type MatchCriteria, configurationGroup, criteriaOf, matchExceptNamespace } from "../matching.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
+import { type Sources, sources } from "../static/sources.ts";
 
 export interface Policy extends KubeObject {
   readonly spec?: {
@@ -39,18 +40,37 @@ const everything: NamedRuleWithOperations = {
   resources: ["*/*"],
 };
 
+interface PolicyKind<P, Compiled> {
+  readonly policies: ResourceDefinition;
+  readonly bindings: ResourceDefinition;
+  readonly compile: (policy: P) => Compiled;
+}
+
+export function policySources<P extends Policy, B extends Binding, Compiled>(
+  context: PluginContext,
+  of: PolicyKind<P, Compiled>,
+): Sources<BoundPolicy<P, B, Compiled>> {
+  return sources(context, {
+    kind: `${of.policies.kind}Configuration`,
+    definitions: [of.policies, of.bindings],
+    compile: (source) => boundPolicies<P, B, Compiled>(source, of),
+    isExempt: ({ definition: { group, plural } }) =>
+      group === configurationGroup && /polic(ies|ybindings)$/.test(plural),
+  });
+}
+
 /**
  * The policies that have bindings, in the order of their names. Until a policy or binding changes, the result is the
  * same array.
  */
-export function boundPolicies<P extends Policy, B extends Binding, Compiled>(
-  { derived }: PluginContext,
-  of: { readonly policies: string; readonly bindings: string; readonly compile: (policy: P) => Compiled },
+function boundPolicies<P extends Policy, B extends Binding, Compiled>(
+  { derived }: Pick<PluginContext, "derived">,
+  of: PolicyKind<P, Compiled>,
 ): () => readonly BoundPolicy<P, B, Compiled>[] {
   // Every write of any policy, also of a status, derives all of them anew. Only a new generation has to be compiled.
   let compiled = new Map<string, Compiled>();
   const policies = derived<P, readonly Omit<BoundPolicy<P, B, Compiled>, "bindings">[]>(
-    { group: configurationGroup, resource: of.policies },
+    { group: configurationGroup, resource: of.policies.plural },
     (objects) => {
       const known = compiled;
       compiled = new Map();
@@ -63,14 +83,14 @@ export function boundPolicies<P extends Policy, B extends Binding, Compiled>(
     },
   );
   const bindings = derived<B, ReadonlyMap<string, BoundPolicy<P, B, Compiled>["bindings"]>>(
-    { group: configurationGroup, resource: of.bindings },
+    { group: configurationGroup, resource: of.bindings.plural },
     (objects) =>
       Map.groupBy(
         objects.map((binding) => ({ binding, criteria: criteriaFrom(binding.spec?.matchResources) })),
         ({ binding }) => binding.spec?.policyName ?? "",
       ),
   );
-  let last = { policies: policies(), bindings: bindings(), bound: [] as readonly BoundPolicy<P, B, Compiled>[] };
+  let last: { policies?: unknown; bindings?: unknown; bound: readonly BoundPolicy<P, B, Compiled>[] } = { bound: [] };
   return () => {
     const now = { policies: policies(), bindings: bindings() };
     if (now.policies !== last.policies || now.bindings !== last.bindings) {
@@ -92,13 +112,9 @@ export function candidatePolicies<Each extends BoundPolicy<Policy, Binding, unkn
   policies: readonly Each[],
   request: AdmissionRequest,
 ): readonly Each[] {
-  if (policies.length === 0 || request.client === undefined || isAboutPolicies(request)) return none;
+  if (policies.length === 0) return none;
   return policies.filter(({ criteria }) => matchExceptNamespace(context, criteria, request) !== undefined);
 }
-
-/** Policies do not apply to policies and bindings, so that a wrong one can always be deleted. */
-const isAboutPolicies = ({ definition: { group, plural } }: AdmissionRequest): boolean =>
-  group === configurationGroup && /polic(ies|ybindings)$/.test(plural);
 
 /** Without rules, only the selectors decide. */
 function criteriaFrom(resources: MatchResources = {}): MatchCriteria {

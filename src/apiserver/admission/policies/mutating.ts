@@ -2,7 +2,7 @@
  * MutatingAdmissionPolicy: policies change the object one after the other. Each sees the changes of those before it.
  */
 import { assert } from "../../../lib/base/index.ts";
-import { ApiError, forbidden, type KubeObject, semanticallyEqual } from "../../../api/index.ts";
+import { ApiError, forbidden, kinds, type KubeObject, semanticallyEqual } from "../../../api/index.ts";
 import type {
   MutatingAdmissionPolicy,
   MutatingAdmissionPolicyBinding,
@@ -22,29 +22,30 @@ import { InvocationRound } from "../reinvocation.ts";
 import { inTurns } from "../in-turns.ts";
 import { requestVariables, withParam } from "../request-variables.ts";
 import { convertObject, convertRequest, replaceContent } from "../versioned-request.ts";
-import { type BoundPolicy, boundPolicies, candidatePolicies } from "./bound-policies.ts";
+import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
 import { type Invocation, invocationsOf } from "./invocations.ts";
 
 type MutatingPolicy = BoundPolicy<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>;
 type PolicyRun = Invocation<MutatingAdmissionPolicyBinding> & { readonly type: "run" };
 
 export function mutatingPolicies(context: PluginContext): AdmissionPlugin {
-  const policies = boundPolicies<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>(
+  const policies = policySources<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>(
     context,
     {
-      policies: "mutatingadmissionpolicies",
-      bindings: "mutatingadmissionpolicybindings",
+      policies: kinds.mutatingAdmissionPolicies,
+      bindings: kinds.mutatingAdmissionPolicyBindings,
       compile: ({ spec }) => compileMutatingPolicy(spec ?? {}),
     },
   );
   return {
     name: "MutatingAdmissionPolicy",
     operations: ["CREATE", "UPDATE", "CONNECT"],
-    matches: (request) => candidatePolicies(context, policies(), request).length > 0,
+    configure: policies.configure,
+    matches: (request) => candidatePolicies(context, policies.of(request), request).length > 0,
     async admit(request, reinvocation) {
       const problems: string[] = [];
       const round = new InvocationRound(reinvocation, policies, request.object);
-      for (const each of candidatePolicies(context, policies(), request)) {
+      for (const each of candidatePolicies(context, policies.of(request), request)) {
         problems.push(...(await applyPolicy(context, each, { request, round })));
       }
       round.end(request.object);

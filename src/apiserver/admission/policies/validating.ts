@@ -1,7 +1,7 @@
 /**
  * ValidatingAdmissionPolicy: evaluates policies, and does what their bindings say with failures: deny, warn or audit.
  */
-import { ApiError, forbidden, type ResourceDefinition } from "../../../api/index.ts";
+import { ApiError, forbidden, kinds, type ResourceDefinition } from "../../../api/index.ts";
 import type {
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
@@ -18,7 +18,7 @@ import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin
 import { inTurns } from "../in-turns.ts";
 import { requestVariables, withParam } from "../request-variables.ts";
 import { convertRequest } from "../versioned-request.ts";
-import { type BoundPolicy, boundPolicies, candidatePolicies } from "./bound-policies.ts";
+import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
 import { invocationsOf } from "./invocations.ts";
 
 type ValidatingPolicy = BoundPolicy<
@@ -32,22 +32,23 @@ const annotationLengthMax = 10 * 1024;
 const auditedFailuresMax = 50;
 
 export function validatingPolicies(context: PluginContext): AdmissionPlugin {
-  const policies = boundPolicies<ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, CompiledValidatingPolicy>(
+  const policies = policySources<ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, CompiledValidatingPolicy>(
     context,
     {
-      policies: "validatingadmissionpolicies",
-      bindings: "validatingadmissionpolicybindings",
+      policies: kinds.validatingAdmissionPolicies,
+      bindings: kinds.validatingAdmissionPolicyBindings,
       compile: ({ spec }) => compileValidatingPolicy(spec ?? {}),
     },
   );
   return {
     name: "ValidatingAdmissionPolicy",
     operations: ["CREATE", "UPDATE", "DELETE", "CONNECT"],
-    matches: (request) => candidatePolicies(context, policies(), request).length > 0,
+    configure: policies.configure,
+    matches: (request) => candidatePolicies(context, policies.of(request), request).length > 0,
     async validate(request) {
       const report = new FailureReport(request);
       const variables = variablesOf(context, request);
-      for (const each of candidatePolicies(context, policies(), request)) {
+      for (const each of candidatePolicies(context, policies.of(request), request)) {
         await evaluate(context, each, { request, variables, report });
       }
       report.finish();

@@ -5,7 +5,7 @@ import type { AdmissionResponse } from "../../../api/types/admission.v1.ts";
 import type { WebhookCallResult } from "../../metrics.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { inTurns } from "../in-turns.ts";
-import { configurationGroup, matchExceptNamespace, matchRequest } from "../matching.ts";
+import { matchExceptNamespace, matchRequest } from "../matching.ts";
 import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
 import { requestVariables } from "../request-variables.ts";
@@ -20,8 +20,6 @@ const timeoutDefaultSeconds = 10;
  * configure admission, so that a wrong configuration can always be corrected.
  */
 export const mayMatchWebhooks = (context: PluginContext, hooks: readonly Hook[], request: AdmissionRequest): boolean =>
-  request.client !== undefined &&
-  request.definition.group !== configurationGroup &&
   hooks.some(({ criteria }) => matchExceptNamespace(context, criteria, request) !== undefined);
 
 /** The request in the version that the webhook has registered for; undefined when the webhook does not match. */

@@ -1,4 +1,5 @@
 /** The webhooks of all configurations, in the order in which they are called. */
+import type { ResourceDefinition } from "../../../api/index.ts";
 import type {
   MutatingWebhook,
   MutatingWebhookConfiguration,
@@ -6,7 +7,9 @@ import type {
   ValidatingWebhookConfiguration,
 } from "../../../api/types/admissionregistration.v1.ts";
 import { compileMatchConditions, environmentOf, type MatchConditions } from "../../../api/policies/index.ts";
-import { type MatchCriteria, criteriaOf } from "../matching.ts";
+import { type MatchCriteria, configurationGroup, criteriaOf } from "../matching.ts";
+import type { PluginContext } from "../plugin.ts";
+import { type Sources, sources } from "../static/sources.ts";
 
 export interface Hook {
   /** Unique, which the webhook's name is not. */
@@ -19,8 +22,18 @@ export interface Hook {
 
 const environment = environmentOf({});
 
+/** `definition`: that of mutating or of validating configurations. */
+export function webhookSources(context: PluginContext, definition: ResourceDefinition): Sources<Hook> {
+  return sources(context, {
+    kind: "WebhookAdmissionConfiguration",
+    definitions: [definition],
+    compile: ({ derived }) => derived({ group: configurationGroup, resource: definition.plural }, hooksOf),
+    isExempt: (request) => request.definition.group === configurationGroup,
+  });
+}
+
 /** Expects `configurations` sorted by name. */
-export function hooksOf(
+function hooksOf(
   configurations: readonly (MutatingWebhookConfiguration | ValidatingWebhookConfiguration)[],
 ): readonly Hook[] {
   return configurations.flatMap(({ metadata, webhooks = [] }) =>

@@ -5,29 +5,26 @@
 import {
   applyPatch,
   internalError,
+  kinds,
   semanticallyEqual,
   type KubeObject,
   type ResourceDefinition,
 } from "../../../api/index.ts";
-import type { MutatingWebhookConfiguration } from "../../../api/types/admissionregistration.v1.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
-import { configurationGroup } from "../matching.ts";
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound, type Reinvocation } from "../reinvocation.ts";
 import { convertObject, replaceContent, type VersionedRequest } from "../versioned-request.ts";
 import { callWebhook, matchWebhook, mayMatchWebhooks } from "./call-webhook.ts";
-import { hooksOf, type Hook } from "./hooks.ts";
+import { type Hook, webhookSources } from "./hooks.ts";
 
 export function mutatingWebhooks(context: PluginContext): AdmissionPlugin {
-  const hooks = context.derived<MutatingWebhookConfiguration, readonly Hook[]>(
-    { group: configurationGroup, resource: "mutatingwebhookconfigurations" },
-    hooksOf,
-  );
+  const hooks = webhookSources(context, kinds.mutatingWebhookConfigurations);
   return {
     name: "MutatingAdmissionWebhook",
     operations: ["CREATE", "UPDATE", "DELETE", "CONNECT"],
-    matches: (request) => mayMatchWebhooks(context, hooks(), request),
-    admit: (request, reinvocation) => mutateAll(context, hooks(), request, reinvocation),
+    configure: hooks.configure,
+    matches: (request) => mayMatchWebhooks(context, hooks.of(request), request),
+    admit: (request, reinvocation) => mutateAll(context, hooks.of(request), request, reinvocation),
   };
 }
 
@@ -37,7 +34,7 @@ async function mutateAll(
   request: AdmissionRequest,
   reinvocation: Reinvocation,
 ): Promise<void> {
-  const round = new InvocationRound(reinvocation, hooks, request.object);
+  const round = new InvocationRound(reinvocation, mutatingWebhooks, request.object);
   for (const hook of hooks) {
     if (!round.isDue(hook.id)) continue;
     const versioned = await matchWebhook(context, hook, request);

@@ -1,25 +1,22 @@
 /** ValidatingAdmissionWebhook: all matching webhooks are called at the same time. One refusal refuses the request. */
-import type { ValidatingWebhookConfiguration } from "../../../api/types/admissionregistration.v1.ts";
+import { kinds } from "../../../api/index.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
-import { configurationGroup } from "../matching.ts";
 import { callWebhook, matchWebhook, mayMatchWebhooks } from "./call-webhook.ts";
-import { hooksOf, type Hook } from "./hooks.ts";
+import { type Hook, webhookSources } from "./hooks.ts";
 
 export function validatingWebhooks(context: PluginContext): AdmissionPlugin {
-  const hooks = context.derived<ValidatingWebhookConfiguration, readonly Hook[]>(
-    { group: configurationGroup, resource: "validatingwebhookconfigurations" },
-    hooksOf,
-  );
+  const hooks = webhookSources(context, kinds.validatingWebhookConfigurations);
   return {
     name: "ValidatingAdmissionWebhook",
     operations: ["CREATE", "UPDATE", "DELETE", "CONNECT"],
-    matches: (request) => mayMatchWebhooks(context, hooks(), request),
+    configure: hooks.configure,
+    matches: (request) => mayMatchWebhooks(context, hooks.of(request), request),
     async validate(request) {
       const validateWith = async (hook: Hook) => {
         const versioned = await matchWebhook(context, hook, request);
         if (versioned !== undefined) await callWebhook(context, { hook, request, versioned, mayPatch: false });
       };
-      const answers = await Promise.allSettled(hooks().map(validateWith));
+      const answers = await Promise.allSettled(hooks.of(request).map(validateWith));
       // The first by order, not by time, so that the same request gets the same answer.
       const refusal = answers.find((answer) => answer.status === "rejected");
       if (refusal !== undefined) throw refusal.reason;

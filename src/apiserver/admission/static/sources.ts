@@ -1,0 +1,71 @@
+/** Policies and webhooks have two sources: the folder that the plugin's configuration names, and the API. */
+import { configurationKind } from "../../../api/crd/index.ts";
+import { forbiddenField, invalidValue, type KubeObject, type ResourceDefinition } from "../../../api/index.ts";
+import type { AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
+
+export interface SourcesOptions<T> {
+  /** The kind of the plugin's configuration. */
+  readonly kind: string;
+  readonly definitions: readonly ResourceDefinition[];
+  /** Called once for each source. Its result returns the same array until an object changes. */
+  readonly compile: (source: Pick<PluginContext, "derived">) => () => readonly T[];
+  /** Requests that objects of the API do not apply to, so that a wrong one can always be deleted. */
+  readonly isExempt: (request: AdmissionRequest) => boolean;
+}
+
+export interface Sources<T> {
+  configure(configuration: PluginConfiguration): Promise<void>;
+  /** Those of the folder first. */
+  of(request: AdmissionRequest): readonly T[];
+}
+
+const none: readonly never[] = [];
+
+export function sources<T>(context: PluginContext, options: SourcesOptions<T>): Sources<T> {
+  const { kind, definitions, compile, isExempt } = options;
+  const ofApi = compile(context);
+  let ofFolder: readonly T[] = none;
+  return {
+    async configure({ document, readManifests }) {
+      const path = document === undefined ? undefined : configurationOf(kind).read(document).staticManifestsDir;
+      if (!path) return;
+      await context.staticFolders.follow({
+        ...{ path, definitions, read: () => readManifests(path) },
+        onChange: (objects) => void (ofFolder = compile(fixedSource(objects, definitions))()),
+      });
+    },
+    of(request) {
+      if (request.client === undefined) return none;
+      if (isExempt(request)) return ofFolder;
+      return ofFolder.length === 0 ? ofApi() : [...ofFolder, ...ofApi()];
+    },
+  };
+}
+
+function fixedSource(
+  objects: readonly KubeObject[],
+  definitions: readonly ResourceDefinition[],
+): Pick<PluginContext, "derived"> {
+  return {
+    derived({ resource }, derive) {
+      const { kind } = definitions.find(({ plural }) => plural === resource)!;
+      const derived = derive(objects.filter((each) => each.kind === kind) as never[]);
+      return () => derived;
+    },
+  };
+}
+
+const configurationOf = (kind: string) =>
+  configurationKind<{ readonly staticManifestsDir?: string; readonly kubeConfigFile?: string }>({
+    group: "apiserver.config.k8s.io",
+    versions: ["v1"],
+    kind,
+    schema: {
+      type: "object",
+      properties: { staticManifestsDir: { type: "string" }, kubeConfigFile: { type: "string" } },
+    },
+    validate: ({ staticManifestsDir: path, kubeConfigFile }) => [
+      ...(path && !path.startsWith("/") ? [invalidValue("staticManifestsDir", path, "must be an absolute path")] : []),
+      ...(kubeConfigFile ? [forbiddenField("kubeConfigFile", "kubun sends no credentials to webhooks")] : []),
+    ],
+  });
