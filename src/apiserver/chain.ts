@@ -15,7 +15,7 @@ import type { IsAccepted } from "./authn/client-certificates.ts";
 import { authenticate, type Credentials } from "./authn/index.ts";
 import { denial, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, Decision } from "./authz/authorizer.ts";
-import { gzip } from "./edge/gzip.ts";
+import { gzip, gzipStream } from "./edge/gzip.ts";
 import { anonymous, type Handler, type RequestContext } from "./context.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { batchSize, isBatch } from "./handlers/write/batch.ts";
@@ -23,7 +23,7 @@ import { statusResponse } from "./handlers/response/responses.ts";
 import type { Logger, World } from "../lib/base/index.ts";
 import type { Metrics } from "./metrics.ts";
 import { timeLimit, type TimeLimit, wishedTimeoutMs } from "./time-limit.ts";
-import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";
+import { isLongRunning, isTrue, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";
 import type { Limits } from "./limits.ts";
 import { serveSites, type Sites } from "./sites.ts";
 
@@ -128,21 +128,30 @@ function quoted(text: string): string {
   return `"${text.replace(/[\u0000-\u001f\u007f-\uffff]/g, "?").replace(/["\\]/g, "\\$&")}"`;
 }
 
-/** Compresses large responses for clients that accept gzip. Streams have no length and are not compressed. */
+/** For clients that accept gzip: compresses large responses, and watches that begin with all objects. */
 const compressLarge =
   (limits: Limits): Link =>
   async (context, next) => {
     const response = await next(context);
-    const length = Number(response.headers.get("content-length") ?? "0");
-    const isReady = length < limits.gzipBytesMin || response.headers.has("content-encoding");
+    const isLarge = Number(response.headers.get("content-length") ?? "0") >= limits.gzipBytesMin;
+    const isReady = !(isLarge || isWatchList(context, response)) || response.headers.has("content-encoding");
     if (isReady || !acceptsGzip(context.request.headers.get("accept-encoding"))) return response;
-    const body = await gzip(new Uint8Array(await response.arrayBuffer()));
     const headers = new Headers(response.headers);
     headers.set("content-encoding", "gzip");
-    headers.set("content-length", String(body.length));
     headers.append("vary", "Accept-Encoding");
+    if (!isLarge) return new Response(gzipStream(response.body!), { headers });
+    const body = await gzip(new Uint8Array(await response.arrayBuffer()));
+    headers.set("content-length", String(body.length));
     return new Response(body, { status: response.status, headers });
   };
+
+/** The events of a WebSocket are cut out of the response, so they must stay as they are. */
+const isWatchList = ({ info, url, isUpgradable }: RequestContext, { status, headers }: Response): boolean =>
+  info?.verb === "watch" &&
+  !isUpgradable &&
+  status === 200 &&
+  !headers.has("content-length") &&
+  isTrue(url.searchParams.get("sendInitialEvents"));
 
 function acceptsGzip(header: string | null): boolean {
   return (header ?? "").split(",").some((each) => /^\s*gzip\s*(;\s*q=(?!0(\.0*)?\s*$)|$)/.test(each));

@@ -1,10 +1,59 @@
 /** Compresses outside of the main thread. Level 1 is fast and already reduces lists of objects to a tenth. */
 import { promisify } from "node:util";
-import { gzip as gzipCallback } from "node:zlib";
+import { constants, crc32, deflateRaw, gzip as gzipCallback } from "node:zlib";
 
 const compress = promisify(gzipCallback);
+const deflate = promisify(deflateRaw);
 const level = 1;
 
 export async function gzip(bytes: Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
   return new Uint8Array(await compress(bytes, { level }));
+}
+
+/** RFC 1952: deflate, no flags, no time, an unknown operating system. */
+const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
+/** A smaller chunk is not worth the way to another thread. */
+const deflatedBytesMin = 16 * 1024;
+
+/**
+ * One gzip member, of which each chunk can be decoded as soon as it arrives. Chunks are deflated independently, so an
+ * idle stream holds no compressor.
+ */
+export function gzipStream(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
+  const reader = source.getReader();
+  let [checksum, size] = [0, 0];
+  let isCancelled = false;
+  return new ReadableStream({
+    start: (controller) => controller.enqueue(header),
+    async pull(controller) {
+      const { value: chunk } = await reader.read();
+      if (chunk !== undefined) [checksum, size] = [crc32(chunk, checksum), size + chunk.length];
+      const bytes = chunk === undefined ? ending(checksum, size) : await blocksOf(chunk);
+      if (isCancelled) return;
+      controller.enqueue(bytes);
+      if (chunk === undefined) controller.close();
+    },
+    cancel(reason) {
+      isCancelled = true;
+      return reader.cancel(reason);
+    },
+  });
+}
+
+/** Blocks of RFC 1951 that end at the end of a byte: deflated ones, or one that is stored. */
+async function blocksOf(chunk: Uint8Array): Promise<Uint8Array> {
+  const { length } = chunk;
+  if (length >= deflatedBytesMin) return deflate(chunk, { level, finishFlush: constants.Z_SYNC_FLUSH });
+  // Go's decoder hands out what it has only at an empty block.
+  return Buffer.concat([storedHeader(length), chunk, storedHeader(0)]);
+}
+
+const storedHeader = (length: number): Uint8Array => Uint8Array.of(0, length, length >> 8, ~length, ~length >> 8);
+
+/** An empty last block, and the trailer. */
+function ending(checksum: number, size: number): Uint8Array {
+  const bytes = Buffer.of(3, 0, 0, 0, 0, 0, 0, 0, 0, 0);
+  bytes.writeUInt32LE(checksum, 2);
+  bytes.writeUInt32LE(size % 2 ** 32, 6);
+  return bytes;
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { constants, gunzipSync } from "node:zlib";
 import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type Answer, type TestServer } from "./harness.ts";
 
@@ -250,6 +251,37 @@ describe("forms", () => {
     expect(Bun.gunzipSync(new Uint8Array(await zipped.arrayBuffer()))).toEqual(
       new Uint8Array(await plain.arrayBuffer()),
     );
+  });
+
+  test("a watch that begins with all objects is compressed, and each event can be read when it arrives", async () => {
+    await using api = await startServer();
+    const large = { metadata: { name: "large" }, data: { text: "x".repeat(100_000) } };
+    await api.call("POST", configMaps, large);
+    const get = (query: string) =>
+      api.server.handle(
+        new Request(`https://api.test${configMaps}?watch=1&${query}`, { headers: { "accept-encoding": "gzip" } }),
+        { username: "admin", groups: ["system:masters"] },
+      );
+    const plain = await get("");
+    await plain.body!.cancel();
+    const zipped = await get("sendInitialEvents=true&resourceVersionMatch=NotOlderThan");
+    expect([plain.headers.get("content-encoding"), zipped.headers.get("content-encoding")]).toEqual([null, "gzip"]);
+    const reader = zipped.body!.getReader();
+    const chunks: Uint8Array[] = [];
+    const soFar = () => gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }).toString();
+    const readUntil = async (text: string) => {
+      do chunks.push((await reader.read()).value!);
+      while (!soFar().includes(text));
+    };
+    await readUntil(large.data.text);
+    await api.call("POST", configMaps, configMap("later"));
+    await readUntil('"later"');
+    expect(Buffer.concat(chunks).length).toBeLessThan(5000);
+
+    await api.server.close();
+    for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value);
+    const events = gunzipSync(Buffer.concat(chunks)).toString().trim().split("\n");
+    expect(events.map((line) => JSON.parse(line).object.metadata.name)).toEqual(["large", "later"]);
   });
 });
 
