@@ -7,7 +7,13 @@ import { parseDuration } from "../../../lib/base/index.ts";
 import { plugins } from "../plugins/index.ts";
 import type { PluginName } from "../plugins/plugin.ts";
 import type { Extender } from "../extenders/extender-clients.ts";
-import { defaultProfile, type Profile, type ScoringStrategy, type WeightedResource } from "./profile.ts";
+import {
+  defaultProfile,
+  type Profile,
+  type ScoringStrategy,
+  type ShapePoint,
+  type WeightedResource,
+} from "./profile.ts";
 import { defaultBackoff, type Backoff } from "../queue/scheduling-queue.ts";
 
 export interface SchedulerConfiguration {
@@ -198,6 +204,11 @@ const argumentsOf: Readonly<Record<string, ParseArguments>> = {
     }
     return { podTopologySpread: { defaultingType: "List", defaultConstraints: own } };
   },
+  VolumeBinding(problems, value, path) {
+    const args = problems.fields(value, path, [...typeKeys, "shape"]);
+    const shape = parseShape(problems, args.shape, `${path}.shape`);
+    return shape.length > 0 ? { volumeBinding: { shape } } : {};
+  },
 };
 
 const strategies: readonly ScoringStrategy["type"][] = ["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"];
@@ -210,19 +221,24 @@ function parseStrategy(problems: Problems, value: unknown, path: string): Scorin
   const resources = parseResources(problems, fields.resources, `${path}.resources`);
   const at = `${path}.requestedToCapacityRatio`;
   const ratio = problems.fields(fields.requestedToCapacityRatio, at, ["shape"]);
-  const shape = problems.list(ratio.shape, `${at}.shape`).map((each, index) => {
-    const point = problems.fields(each, `${at}.shape[${index}]`, ["utilization", "score"]);
-    return {
-      utilization: problems.number(point.utilization, `${at}.shape[${index}].utilization`, 0, 100) ?? 0,
-      score: problems.number(point.score, `${at}.shape[${index}].score`, 0, 10) ?? 0,
-    };
-  });
+  const shape = parseShape(problems, ratio.shape, `${at}.shape`);
   if (type === "RequestedToCapacityRatio" && shape.length === 0)
     problems.add(`${at}.shape`, "at least one point must be specified");
-  if (shape.some((each, index) => index > 0 && each.utilization <= shape[index - 1]!.utilization)) {
-    problems.add(`${at}.shape`, "utilization values must be sorted in increasing order");
-  }
   return { type: type ?? "LeastAllocated", resources, requestedToCapacityRatio: { shape } };
+}
+
+function parseShape(problems: Problems, value: unknown, path: string): readonly ShapePoint[] {
+  const shape = problems.list(value, path).map((each, index) => {
+    const point = problems.fields(each, `${path}[${index}]`, ["utilization", "score"]);
+    return {
+      utilization: problems.number(point.utilization, `${path}[${index}].utilization`, 0, 100) ?? 0,
+      score: problems.number(point.score, `${path}[${index}].score`, 0, 10) ?? 0,
+    };
+  });
+  if (shape.some((each, index) => index > 0 && each.utilization <= shape[index - 1]!.utilization)) {
+    problems.add(path, "utilization values must be sorted in increasing order");
+  }
+  return shape;
 }
 
 function parseResources(problems: Problems, value: unknown, path: string): readonly WeightedResource[] {

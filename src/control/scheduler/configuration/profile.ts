@@ -32,6 +32,7 @@ export interface Profile {
   readonly filters: ReadonlySet<PluginName>;
   /** Plugins that score, with their weights. */
   readonly weights: ReadonlyMap<PluginName, number>;
+  readonly volumeBinding: { readonly shape: readonly ShapePoint[] };
   readonly nodeResourcesFit: {
     readonly ignoredResources: readonly string[];
     /** Names of resources up to the slash. */
@@ -73,6 +74,12 @@ export const defaultProfile: Profile = {
     scoringStrategy: { type: "LeastAllocated", resources: cpuAndMemory },
   },
   nodeResourcesBalancedAllocation: { resources: cpuAndMemory },
+  volumeBinding: {
+    shape: [
+      { utilization: 0, score: 10 },
+      { utilization: 100, score: 0 },
+    ],
+  },
   nodeAffinity: {},
   interPodAffinity: { hardPodAffinityWeight: 1, ignorePreferredTermsOfExistingPods: false },
   podTopologySpread: { defaultingType: "System", defaultConstraints: systemConstraints },

@@ -78,7 +78,8 @@ export interface EngineSupport {
    * - `computed`: the engine has an implementation of its own.
    */
   readonly filter?: "perNode" | "volumes" | "devices" | "computed";
-  readonly score?: "computed";
+  /** `volumes`: the engine asks for pods that have claims only. */
+  readonly score?: "volumes" | "computed";
 }
 
 /** Why the node does not fit; `undefined` if it does. */

@@ -45,7 +45,7 @@ function scoreOf({ type, requestedToCapacityRatio }: ScoringStrategy, used: numb
 }
 
 /** The line through the points, flat before the first and after the last. */
-function onShape(shape: readonly ShapePoint[], utilization: number): number {
+export function onShape(shape: readonly ShapePoint[], utilization: number): number {
   const score = (point: ShapePoint) => (point.score * hundred) / shapeScoreMax;
   const next = shape.findIndex((each) => utilization <= each.utilization);
   if (next <= 0) return shape.length === 0 ? 0 : score(shape.at(next)!);

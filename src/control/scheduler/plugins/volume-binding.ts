@@ -1,23 +1,38 @@
-import { whyClaimsBlock } from "../storage/claims.ts";
+import { isBound, type StorageLister, whyClaimsBlock } from "../storage/claims.ts";
 import { volumePlanner } from "../storage/volume-plan.ts";
 import type { Plugin } from "./plugin.ts";
+import { onShape } from "./resource-scores.ts";
 
-/** The node must reach the volumes of bound claims, and there must be or become volumes for the others. */
+/**
+ * The node must reach the volumes of bound claims, and there must be or become volumes for the others. Prefers nodes
+ * where the new volumes leave the most room (KEP-4049).
+ */
 export const volumeBinding: Plugin = {
   name: "VolumeBinding",
   events: ["nodeAdded", "nodeLabels", "storage"],
-  engine: { filter: "volumes" },
+  engine: { filter: "volumes", score: "volumes" },
   refuseAll: ({ pod, claims }, { storage }) => (claims.length > 0 ? whyClaimsBlock(pod, storage) : undefined),
   filter: ({ claims }, { storage }) => {
-    if (claims.length === 0) return undefined;
-    const planFor = volumePlanner(
-      claims.flatMap((key) => storage.claim(key) ?? []),
-      storage,
-    );
+    const planFor = claims.length > 0 ? volumePlanner(claimsOf(claims, storage), storage) : undefined;
     if (!planFor) return undefined;
     return ({ node }) => {
       const planned = planFor(node!);
       return "bindings" in planned ? undefined : { reasons: planned, isResolvable: false };
     };
   },
+  score: ({ claims }, { storage, profile }) => {
+    const unbound = claimsOf(claims, storage).filter((each) => !isBound(each));
+    const planFor = volumePlanner(unbound, storage);
+    if (!planFor) return undefined;
+    return {
+      of: ({ node }) => {
+        const planned = planFor(node!);
+        const utilizations = "bindings" in planned ? planned.utilizations() : [];
+        const total = utilizations.reduce((sum, each) => sum + onShape(profile.volumeBinding.shape, each), 0);
+        return total === 0 ? 0 : Math.round(total / utilizations.length);
+      },
+    };
+  },
 };
+
+const claimsOf = (keys: readonly string[], storage: StorageLister) => keys.flatMap((key) => storage.claim(key) ?? []);

@@ -18,6 +18,11 @@ export interface VolumePlan {
   readonly bindings: readonly { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume }[];
   /** Claims whose volumes are provisioned for this node. */
   readonly provisions: readonly PersistentVolumeClaim[];
+  /**
+   * For each storage class, the percentage that the claims take: of their volumes, or, if all are provisioned, of the
+   * free storage that the driver publishes for the node.
+   */
+  utilizations(): readonly number[];
 }
 
 const conflicts = {
@@ -51,7 +56,7 @@ export function volumePlanner(
     if (isMissing) found.add(conflicts.missing);
     if (tests.some((isReachable) => !isReachable(node))) found.add(conflicts.affinity);
     const bindings: VolumePlan["bindings"][number][] = [];
-    const provisions: PersistentVolumeClaim[] = [];
+    const provisioned: UnboundClaim[] = [];
     for (const wanted of unbound) {
       const { claim } = wanted;
       const taken = new Set(bindings.map((each) => each.volume));
@@ -59,10 +64,33 @@ export function volumePlanner(
       const conflict = volume ? undefined : wanted.whyNotProvisionedFor(node);
       if (volume) bindings.push({ claim, volume });
       else if (conflict) found.add(conflict);
-      else provisions.push(claim);
+      else provisioned.push(wanted);
     }
-    return found.size > 0 ? [...found].sort() : { bindings, provisions };
+    if (found.size > 0) return [...found].sort();
+    const utilizations = () => (bindings.length > 0 ? ofVolumes(bindings) : ofFreeStorage(provisioned, node));
+    return { bindings, provisions: provisioned.map(({ claim }) => claim), utilizations };
   };
+}
+
+const ofVolumes = (bindings: VolumePlan["bindings"]): readonly number[] =>
+  [...Map.groupBy(bindings, ({ claim }) => claim.spec?.storageClassName).values()].map((ofClass) =>
+    percentage(
+      ofClass.map(({ claim }) => claim),
+      ofClass.map(({ volume }) => volume.spec?.capacity?.storage),
+    ),
+  );
+
+const ofFreeStorage = (unbound: readonly UnboundClaim[], node: Node): readonly number[] =>
+  [...Map.groupBy(unbound, ({ claim }) => claim.spec?.storageClassName).values()].flatMap((ofClass) => {
+    const room = ofClass.at(-1)!.roomOn(node);
+    const claims = ofClass.map(({ claim }) => claim);
+    return room ? [percentage(claims, [room.capacity])] : [];
+  });
+
+function percentage(claims: readonly PersistentVolumeClaim[], capacities: readonly (string | undefined)[]): number {
+  const sum = (sizes: typeof capacities) => sizes.reduce((all, size) => all + parseQuantity(size ?? "0").nanos, 0n);
+  const [wanted, capacity] = [sum(claims.map(({ spec }) => spec?.resources?.requests?.storage)), sum(capacities)];
+  return wanted >= capacity ? 100 : Number((wanted * 100n) / capacity);
 }
 
 interface SizedVolume {
@@ -128,7 +156,8 @@ class UnboundClaim {
   }
 
   /** Why no volume can be provisioned for the node. */
-  whyNotProvisionedFor({ metadata: { name, labels = {} } }: Node): string | undefined {
+  whyNotProvisionedFor(node: Node): string | undefined {
+    const { name, labels = {} } = node.metadata;
     const { provisioner, allowedTopologies: terms = [] } = this.#storageClass ?? {};
     const isElsewhere = this.#selectedNode !== undefined && this.#selectedNode !== name;
     if (isElsewhere || !provisioner || provisioner === noProvisioner) return conflicts.noVolume;
@@ -136,12 +165,16 @@ class UnboundClaim {
       matchLabelExpressions.every(({ key, values }) => labels[key] !== undefined && values.includes(labels[key])),
     );
     if (terms.length > 0 && !isAllowed) return conflicts.noVolume;
-    const hasRoom = ({ capacity, maximumVolumeSize, nodeTopology }: CSIStorageCapacity) => {
+    return this.#capacities && !this.roomOn(node) ? conflicts.noSpace : undefined;
+  }
+
+  /** The published free storage in which the volume fits on this node. */
+  roomOn({ metadata: { labels = {} } }: Node): CSIStorageCapacity | undefined {
+    return this.#capacities?.find(({ capacity, maximumVolumeSize, nodeTopology }) => {
       const room = maximumVolumeSize ?? capacity;
       const isHere = nodeTopology && selectorMatches(selectorFromLabelSelector(nodeTopology), labels);
       return isHere === true && room !== undefined && compareQuantities(parseQuantity(room), this.size) >= 0;
-    };
-    return this.#capacities?.some(hasRoom) === false ? conflicts.noSpace : undefined;
+    });
   }
 }
 

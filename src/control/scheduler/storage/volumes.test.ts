@@ -152,6 +152,24 @@ test("provisioning follows the storage capacity that the driver publishes", () =
   );
 });
 
+test("a pod goes where its new volumes leave the most room", () => {
+  const room = (place: string, capacity: string): CSIStorageCapacity => ({
+    metadata: { name: place },
+    ...{ storageClassName: "late", capacity, nodeTopology: { matchLabels: { [zone]: `z-${place}` } } },
+  });
+  const sized = (place: string, storage: string) => volume(place, place, { capacity: { storage } });
+  const wanted = using("p", claimed("data"));
+  for (const [large, small] of [
+    ["a", "b"],
+    ["b", "a"],
+  ] as const) {
+    const capacities = [room(large, "9Gi"), room(small, "2Gi")];
+    expect(outcome({ claims: [claim("data", "late")], capacities }, wanted)).toBe(large);
+    const volumes = [sized(large, "9Gi"), sized(small, "2Gi")];
+    expect(outcome({ claims: [claim("data", "local")], volumes }, wanted)).toBe(large);
+  }
+});
+
 test("ReadWriteOncePod claims and exclusive disks refuse a second pod", () => {
   const exclusive = { claims: [boundClaim("data", "v", ["ReadWriteOncePod"])], volumes: [volume("v", "")] };
   expect(outcome(exclusive, using("p", claimed("data")), [using("o", claimed("data"), "a")])).toBe(

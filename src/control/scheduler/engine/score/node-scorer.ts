@@ -34,6 +34,8 @@ export class NodeScorer {
   readonly #weights: Readonly<Record<"taints" | "nodes" | "affinity" | "spread" | "images" | "devices", number>>;
   /** Plugins whose scores the engine does not compute (`Plugin.engine`). */
   readonly #otherPlugins: readonly Plugin[];
+  /** The same for pods that have claims. */
+  readonly #pluginsWithVolumes: readonly Plugin[];
   /** By position among the feasible nodes. */
   #totals = new Float64Array(0);
   #raw = new Float64Array(0);
@@ -59,7 +61,9 @@ export class NodeScorer {
       images: weight("ImageLocality"),
       devices: weight("DynamicResources"),
     };
-    this.#otherPlugins = snapshot.plugins.filter((each) => each.score && !each.engine?.score && weight(each.name) > 0);
+    const scoring = snapshot.plugins.filter((each) => each.score && weight(each.name) > 0);
+    this.#otherPlugins = scoring.filter((each) => !each.engine?.score);
+    this.#pluginsWithVolumes = scoring.filter((each) => each.engine?.score !== "computed");
   }
 
   /**
@@ -83,7 +87,7 @@ export class NodeScorer {
     this.#addDomainPreferences(pod, feasible);
     this.#addImages(pod, feasible);
     if (this.#weights.devices > 0 && hasResourceClaims(pod.pod)) this.#addDevices(pod, feasible, deviceFit);
-    for (const plugin of this.#otherPlugins) this.#addPlugin(plugin, pod, feasible);
+    for (const plugin of this.#askedPlugins(pod)) this.#addPlugin(plugin, pod, feasible);
     return totals;
   }
 
@@ -116,9 +120,14 @@ export class NodeScorer {
     return bestNodes.best(seed);
   }
 
-  #isQuick({ template, pod }: PodInfo, { hasSoftTaints, hasPreferences }: NodeFit): boolean {
+  #askedPlugins({ claims }: PodInfo): readonly Plugin[] {
+    return claims.length > 0 ? this.#pluginsWithVolumes : this.#otherPlugins;
+  }
+
+  #isQuick(info: PodInfo, { hasSoftTaints, hasPreferences }: NodeFit): boolean {
+    const { template, pod } = info;
     const weights = this.#weights;
-    if (this.#otherPlugins.length > 0 || hasResourceClaims(pod)) return false;
+    if (this.#askedPlugins(info).length > 0 || hasResourceClaims(pod)) return false;
     if ((weights.taints > 0 && hasSoftTaints) || (weights.nodes > 0 && hasPreferences)) return false;
     return weights.images === 0 || !this.#imagesOf(template).hasScores;
   }
