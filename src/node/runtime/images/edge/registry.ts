@@ -1,4 +1,5 @@
 /** Client of the Docker Registry HTTP API v2, for pulls only. Edge file. */
+import { STATUS_CODES } from "node:http";
 import { getCACertificates } from "node:tls";
 import { type Clock, within } from "../../../../lib/base/index.ts";
 import { RuntimeError } from "../../types.ts";
@@ -145,9 +146,13 @@ function check(response: Response, url: URL): Response {
   const { status } = response;
   if (status === 200 || status === 206) return response;
   void response.body?.cancel();
+  const blob = /\/blobs\/([^/]+)$/.exec(url.pathname)?.[1];
+  if (status === 404 && blob) throw failed(`the registry has the manifest, but not its blob ${blob}`);
   if (status === 404) throw new RuntimeError("ImageNotFound", "not found");
   if (status === 401 || status === 403) throw denied("authorization failed");
-  throw failed(`unexpected status from GET request to ${url.origin}${url.pathname}: ${status}`);
+  throw failed(
+    `unexpected status from GET request to ${url.origin}${url.pathname}: ${status} ${STATUS_CODES[status] ?? ""}`,
+  );
 }
 
 const bodyOf = (response: Response): ReadableStream<Uint8Array> => response.body ?? new Blob([]).stream();

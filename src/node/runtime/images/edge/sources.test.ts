@@ -100,6 +100,8 @@ describe.skipIf(process.getuid?.() !== 0)("sources of images", () => {
       /unexpected EOF/,
     ],
     ["an endless layer", (_, response) => response.end(Buffer.concat([layer, half])), /longer than \d+ bytes/],
+    ["a missing layer", (_, response) => response.writeHead(404).end(), /has the manifest, but not its blob sha256:/],
+    ["a rate limit", (_, response) => response.writeHead(429).end(), /429 Too Many Requests/],
     ["no answer", () => undefined, /no answer within 3 s/],
     ["a stalled download", (_, response) => response.write("x"), /less than 1000 bytes came in 3 s/],
   ];
