@@ -13,7 +13,6 @@ import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { ObjectKey } from "../registry/keys.ts";
 import type { UserInfo } from "../types.ts";
 import type { Reinvocation } from "./reinvocation.ts";
-import type { StaticFolders } from "./static/folders.ts";
 
 export interface AdmissionPlugin {
   /** Upstream's name, where upstream has the plugin. */
@@ -115,7 +114,7 @@ export interface PluginContext {
   turn(): Promise<void>;
   readonly defaultTolerationSeconds: number;
   readonly externalIpRanges: readonly Cidr[] | undefined;
-  readonly staticFolders: Pick<StaticFolders, "follow">;
+  readonly staticFolders: { follow(folder: StaticFolder): Promise<void> };
   readonly log: Logger;
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
@@ -131,6 +130,14 @@ export interface PluginConfiguration {
   reviewServer(path: string): Promise<ReviewServer>;
   /** The YAML and JSON files of a folder, in the order of their names. */
   readManifests(folder: string): Promise<readonly ManifestFile[]>;
+}
+
+export interface StaticFolder {
+  readonly path: string;
+  readonly definitions: readonly ResourceDefinition[];
+  read(): Promise<readonly ManifestFile[]>;
+  /** Gets all objects, at the start and after each change. */
+  onChange(objects: readonly KubeObject[]): void;
 }
 
 export interface ManifestFile {

@@ -1,16 +1,7 @@
 /** The folders of static manifests, read again and again. A folder with a mistake keeps its last valid objects. */
-import type { KubeObject, ResourceDefinition } from "../../../api/index.ts";
 import { type Cancel, repeat, type World } from "../../../lib/base/index.ts";
-import type { ManifestFile } from "../plugin.ts";
+import type { StaticFolder } from "../plugin.ts";
 import { parseManifests } from "./manifests.ts";
-
-export interface StaticFolder {
-  readonly path: string;
-  readonly definitions: readonly ResourceDefinition[];
-  read(): Promise<readonly ManifestFile[]>;
-  /** Gets all objects, at the start and after each change. */
-  onChange(objects: readonly KubeObject[]): void;
-}
 
 const rereadMs = 10_000;
 
