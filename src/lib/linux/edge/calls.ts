@@ -112,6 +112,14 @@ function setMountAttributes(fd: number, what: string, attributes: MountAttribute
   arena.release();
 }
 
+/** Makes the kernel load the module of a file system, if it has one. */
+export function loadFileSystem(type: string): void {
+  const arena = new Arena();
+  const context = trySystemCall("fsopen", arena.string(type), 1);
+  if (context >= 0) systemCall("close", "close", context);
+  arena.release();
+}
+
 /** A detached new file system; the fd is close-on-exec. Option values are limited to 255 bytes by the kernel. */
 export function createFileSystem(type: string, options: Readonly<Record<string, string>>, attributes: number): number {
   const arena = new Arena();

@@ -1,6 +1,7 @@
 /** What a host must have, checked once; every message says what to do. Edge file. */
 import { existsSync, readFileSync } from "node:fs";
 import { release } from "node:os";
+import { loadFileSystem } from "../../../../../lib/linux/edge/index.ts";
 import { RuntimeError } from "../../../types.ts";
 
 export interface HostFacts {
@@ -18,6 +19,8 @@ const kernelMin = [5, 12] as const;
 const namespacesNeeded = ["net", "uts", "ipc", "pid", "mnt", "cgroup"];
 
 export function readHostFacts(hasControlGroups: boolean): HostFacts {
+  // Most distributions have it as a module, which /proc/filesystems lists only after its first use.
+  if (process.platform === "linux") loadFileSystem("overlay");
   return {
     platform: process.platform,
     uid: process.getuid?.() ?? -1,
