@@ -55,6 +55,12 @@ describe("filters", () => {
       "0/1 nodes are available: 1 Insufficient cpu, 1 Insufficient memory.",
     ],
     ["count", node("n", { pods: "1" }), pod("p"), unless("Too many pods"), [pod("o", { on: "n" })]],
+    [
+      "taint of a shortage",
+      node("n", { spec: { taints: [{ key: "node.kubernetes.io/disk-pressure", effect: "NoSchedule" }] } }),
+      pod("p"),
+      unless("node(s) had untolerated taint node.kubernetes.io/disk-pressure"),
+    ],
     ["taint", node("n", { spec: { taints: [taint] } }), pod("p"), unless("node(s) had untolerated taint(s)")],
     [
       "tolerated",

@@ -1,4 +1,5 @@
 import { hasUntoleratedTaint, isTolerated } from "../../../api/index.ts";
+import type { Node, Toleration } from "../../../api/types/core.v1.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 
 /**
@@ -10,11 +11,12 @@ export const taintToleration: Plugin = {
   dependsOnNodeOnly: true,
   weight: 3,
   engine: { filter: "perNode", score: "computed" },
-  filter: ({ template: { tolerations } }) => {
-    const reasons = ["node(s) had untolerated taint(s)"];
-    return ({ node }) =>
-      node && hasUntoleratedTaint(node, tolerations) ? { reasons, isResolvable: false } : undefined;
-  },
+  filter:
+    ({ template: { tolerations } }) =>
+    ({ node }) =>
+      node && hasUntoleratedTaint(node, tolerations)
+        ? { reasons: reasonsOf(node, tolerations), isResolvable: false }
+        : undefined,
   score: ({ template: { tolerations } }) => ({
     of: ({ node }) => {
       const soft = (node?.spec?.taints ?? []).filter((taint) => taint.effect === "PreferNoSchedule");
@@ -23,3 +25,12 @@ export const taintToleration: Plugin = {
     normalize: (scores) => proportional(scores, true),
   }),
 };
+
+const anyTaint = ["node(s) had untolerated taint(s)"];
+const ofPressure = /^node\.kubernetes\.io\/(disk|memory|pid)-pressure$/;
+
+/** Tenants must not learn the taints of administrators. Those that tell of a shortage are no secret. */
+function reasonsOf({ spec }: Node, tolerations: readonly Toleration[]): readonly string[] {
+  const taint = spec?.taints?.find((each) => ofPressure.test(each.key) && !isTolerated(tolerations, each));
+  return taint ? [`node(s) had untolerated taint ${taint.key}`] : anyTaint;
+}
