@@ -6,7 +6,7 @@
  * (compiled in memory by bun:ffi, about 2 ms once per process). A container needs no helper process, and plans can be
  * tested without starting anything.
  */
-import { cc, ptr } from "bun:ffi";
+import { cc, dlopen, ptr } from "bun:ffi";
 import { closeSync, writeSync } from "node:fs";
 import {
   createMemoryFile,
@@ -47,20 +47,20 @@ const stepsMax = 4096;
 const wordsPerStep = 10;
 
 const source = `
-long syscall(long number, ...);
-int *__errno_location(void);
 struct step { long number; long args[6]; unsigned long references; unsigned long tolerate; long skip; };
 struct request {
   struct step *steps; long count; long flags; long status;
   long write; long exit; long clone; long sigprocmask;
+  long (*syscall)(long number, ...); int *(*errno_location)(void);
 };
 long spawn(struct request *q) {
+  long (*syscall)(long number, ...) = q->syscall;
   unsigned long all = -1, before = 0;
   long results[${stepsMax}], failure[2], pid, i, j;
   syscall(q->sigprocmask, 2L, &all, &before, 8L);
   pid = syscall(q->clone, q->flags, 0L, 0L, 0L, 0L);
   if (pid != 0) {
-    if (pid < 0) pid = -*__errno_location();
+    if (pid < 0) pid = -*q->errno_location();
     syscall(q->sigprocmask, 2L, &before, 0L, 8L);
     return pid;
   }
@@ -73,7 +73,7 @@ long spawn(struct request *q) {
     results[i] = syscall(s->number, s->args[0], s->args[1], s->args[2], s->args[3], s->args[4], s->args[5]);
     if (s->number == q->clone && results[i] == 0) i += s->skip;
     else if (results[i] == -1) {
-      long e = *__errno_location();
+      long e = *q->errno_location();
       if (e < 64 && (s->tolerate >> e & 1)) { i += s->skip; continue; }
       failure[0] = i;
       failure[1] = e;
@@ -88,6 +88,7 @@ long spawn(struct request *q) {
 
 type SpawnFunction = (request: number) => number | bigint;
 let compiled: SpawnFunction | undefined;
+let libcFunctions: readonly bigint[] | undefined;
 
 function compile(): SpawnFunction {
   // The compiler only reads paths, and files that are embedded in a compiled binary have none. A memory file has one.
@@ -96,6 +97,8 @@ function compile(): SpawnFunction {
     writeSync(fd, source);
     const { symbols } = cc({
       source: `/proc/self/fd/${fd}`,
+      // To link with the C library, the compiler needs its development files, which most servers lack.
+      flags: ["-nostdlib"],
       symbols: { spawn: { args: ["ptr"], returns: "i64" } },
     });
     return symbols.spawn as unknown as SpawnFunction;
@@ -104,9 +107,16 @@ function compile(): SpawnFunction {
   }
 }
 
+/** Of a function of the C library in this process. */
+function addressOf(name: string): bigint {
+  const { symbols } = dlopen("libdl.so.2", { dlsym: { args: ["ptr", "cstring"], returns: "u64" } });
+  return BigInt(symbols.dlsym(null, Buffer.from(`${name}\0`)));
+}
+
 /** Starts the program with all signals blocked. Throws only when the fork fails. The caller must reap the child. */
 export function spawnProgram(options: SpawnOptions): Spawned {
   compiled ??= compile();
+  libcFunctions ??= ["syscall", "__errno_location"].map(addressOf);
   const arena = new Arena();
   const [statusRead, low] = pipe();
   let statusWrite = low;
@@ -122,6 +132,7 @@ export function spawnProgram(options: SpawnOptions): Spawned {
       BigInt(options.cloneFlags | SIGCHLD),
       BigInt(statusWrite),
       ...(["write", "exit_group", "clone", "rt_sigprocmask"] as const).map((call) => BigInt(systemCallNumber(call))),
+      ...libcFunctions,
     ]);
     const pid = Number(compiled(ptr(request)));
     if (pid < 0) throw new SystemCallError("clone", -pid);
