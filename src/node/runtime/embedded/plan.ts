@@ -386,7 +386,11 @@ const deviceLinks = [
 
 function makeDevices(plan: ContainerPlan): Step[] {
   // Only root of the host can make device nodes. With users of its own, a container has mounts of the host's nodes.
-  const devices = plan.users ? [] : permittedDevices(plan.devices);
+  const given = plan.users ? [] : permittedDevices(plan.devices);
+  // All other mounts have `nodev`. A device with a path outside of /dev is made in /dev, and mounted at its path.
+  const devices = given.map((each, index) =>
+    each.path.startsWith("/dev/") ? each : { ...each, path: `/dev/.given/${index}` },
+  );
   return [
     step("umask", "umask", [0]),
     ...devices.flatMap(({ path, mode, device, owner }) => [
@@ -395,6 +399,7 @@ function makeDevices(plan: ContainerPlan): Step[] {
       ...(owner ? [step("fchownat", `give ${path} away`, [AT_FDCWD, path, owner.uid, owner.gid, 0])] : []),
     ]),
     step("umask", "umask", [0o022]),
+    ...given.flatMap(({ path }, index) => (path === devices[index]!.path ? [] : bindFile(devices[index]!.path, path))),
     ...(plan.security.privileged ? [] : confineDevices(devices)),
     ...deviceLinks.map(([target, path]) => step("symlinkat", `create ${path}`, [target, AT_FDCWD, path])),
     ...(plan.terminal
@@ -405,6 +410,12 @@ function makeDevices(plan: ContainerPlan): Step[] {
       : []),
   ];
 }
+
+const bindFile = (source: string, path: string): Step[] => [
+  ...parents(path),
+  createFile(path, `create ${path}`),
+  step("mount", `mount ${path}`, [source, path, 0, MS.BIND, 0]),
+];
 
 /**
  * Each permitted device node becomes a mount of its own, and /dev gets `nodev`: device nodes that the container creates

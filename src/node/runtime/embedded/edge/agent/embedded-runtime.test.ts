@@ -137,6 +137,21 @@ describe("isolation", () => {
     expect(text).toMatch(/^3\ncrw--w---- +1 7 +8 .*\ncrw-rw-rw- +1 7 +9 /);
   });
 
+  check(
+    "a device can have a path outside of /dev, where the container's own nodes stay useless",
+    async ({ output }) => {
+      const text = await output({
+        command: [
+          "sh",
+          "-c",
+          "head -c 3 /opt/disks/0 | wc -c; mknod /opt/disks/1 c 1 5; head -c 3 /opt/disks/1 2>&- | wc -c",
+        ],
+        devices: [{ hostPath: "/dev/zero", containerPath: "/opt/disks/0" }],
+      });
+      expect(text).toBe("3\n0\n");
+    },
+  );
+
   check("hooks of the host prepare its files before it starts", async ({ harness, output, run }) => {
     const source = join(harness.directory, "given");
     mkdirSync(source);
