@@ -87,6 +87,20 @@ describe("eviction", () => {
     expect((await node.pod("web"))?.status?.phase).toBe("Running");
   });
 
+  test("the container of an evicted pod no longer waits for its image", async () => {
+    await using node = await startKubelet();
+    await node.createPod("waits", { containers: [{ name: "app", image: "missing:1", imagePullPolicy: "Never" }] });
+    await node.until(
+      "waits",
+      (pod) => pod?.status?.containerStatuses?.[0]?.state?.waiting?.reason === "ErrImageNeverPull",
+    );
+    node.runtime.setAvailable("nodefs.available", 0.05);
+    const { status } = await node.untilPhase("waits", "Failed");
+    expect(status?.containerStatuses?.[0]?.state).toEqual({
+      terminated: expect.objectContaining({ exitCode: 137, reason: "ContainerStatusUnknown" }),
+    });
+  });
+
   test("what ended pods left on the disk is removed under pressure; their status stays", async () => {
     await using node = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 100 }) } });
     await node.createPod("job", { restartPolicy: "Never" });

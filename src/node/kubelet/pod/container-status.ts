@@ -30,6 +30,12 @@ export interface ContainerStatusInput {
   readonly terminationMessages: ReadonlyMap<string, string>;
 }
 
+export const unknownEnd: ContainerStateTerminated = {
+  exitCode: 137,
+  reason: "ContainerStatusUnknown",
+  message: "The container could not be located when the pod was terminated",
+};
+
 export function containerStatusOf(input: ContainerStatusInput, target: ContainerWithRole): ApiContainerStatus {
   const { view } = input;
   const { container, role } = target;
@@ -115,9 +121,7 @@ function stateWithoutInstance(
   const ran = reported?.state?.running ?? reported?.state?.terminated;
   if (ran) {
     const terminated = reported!.state!.terminated ?? {
-      exitCode: 137,
-      reason: "ContainerStatusUnknown",
-      message: "The container could not be located when the pod was terminated",
+      ...unknownEnd,
       ...(reported!.state!.running?.startedAt ? { startedAt: reported!.state!.running.startedAt } : {}),
       ...(reported!.containerID ? { containerID: reported!.containerID } : {}),
     };

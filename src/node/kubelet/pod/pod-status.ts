@@ -6,7 +6,7 @@ import type {
   PodCondition,
   PodStatus,
 } from "../../../api/types/core.v1.ts";
-import { type ContainerStatusInput, containerStatusOf } from "./container-status.ts";
+import { type ContainerStatusInput, containerStatusOf, unknownEnd } from "./container-status.ts";
 import { hasInitialized, isLive, type PodView } from "./plan.ts";
 import { type ContainerRole, containersOf, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { hasRounds, roundOf } from "./rounds.ts";
@@ -35,6 +35,7 @@ export function podStatusOf(input: StatusInput): PodStatus {
   const failure = input.failure ?? (isTerminalPhase(previous.phase) ? previous : undefined);
   const ephemeral = ofRole("ephemeral");
   const init = ofRole("init", "sidecar");
+  const isPastInit = hasInitialized(view) || ofRole("init").every(({ ready }) => ready);
   const status: PodStatus = {
     ...previous,
     observedGeneration: pod.metadata.generation,
@@ -50,12 +51,16 @@ export function podStatusOf(input: StatusInput): PodStatus {
     qosClass: previous.qosClass ?? qosClassOf(pod),
     ...podLevelResourcesOf(view),
     initContainerStatuses: init,
-    containerStatuses: ofRole("app"),
+    containerStatuses: phase === "Failed" && isPastInit ? ofRole("app").map(endWaiting) : ofRole("app"),
     ephemeralContainerStatuses: ephemeral.length > 0 ? ephemeral : undefined,
   };
   if (init.length === 0) delete (status as Partial<PodStatus>).initContainerStatuses;
   return Object.fromEntries(Object.entries(status).filter(([, value]) => value !== undefined)) as unknown as PodStatus;
 }
+
+/** A container of a failed pod no longer waits for its image or its start. */
+const endWaiting = (status: ApiContainerStatus): ApiContainerStatus =>
+  status.state?.waiting ? { ...status, state: { terminated: unknownEnd } } : status;
 
 /** Only for pods with pod-level resources. For all others, the statuses of the containers say the same. */
 function podLevelResourcesOf({ pod, resize }: PodView): Pick<PodStatus, "allocatedResources" | "resources"> {
