@@ -54,7 +54,7 @@ const newGates: Notes = {
   PodCertificateRequest: "done: docs/pod-certificates.md",
   PodLevelResourcesFixDefaulting: "part of pod-level resources",
   PodLevelResourcesFixKubeletQOSClass: "part of pod-level resources",
-  PodsAPI: "missing: the kubelet has no local gRPC API for pods",
+  PodsAPI: "done: docs/pods.md",
   SELinuxMount: "missing: volumes get no SELinux label",
   StaleControllerConsistencyHPA: internal,
   StorageCapacityScoring: "done: scheduler/plugins/volume-binding.ts",

@@ -5,7 +5,7 @@ import { removeLocalMachines } from "../../control/autoscaler/edge/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import { unmountTree } from "../../lib/linux/edge/index.ts";
 import { destroyDns } from "../../node/dns/edge/index.ts";
-import { destroyCsiMounts, destroyPodLogs } from "../../node/kubelet/edge/index.ts";
+import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "../../node/kubelet/edge/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { createDataplanes, NftPacketCounters } from "../../node/proxy/edge/index.ts";
 import { clusterFamilies } from "../config/addresses.ts";
@@ -87,6 +87,7 @@ async function removeTraces(paths: DataPaths, node: NodeFile, onStep: (what: str
   if (node.podLogs) await destroyPodLogs({ kubeletDirectory: paths.kubelet, logDirectory: node.podLogs });
   const { log } = createSystemWorld({ level: "warn" });
   if (node.driverDir) await destroyCsiMounts({ root: node.driverDir, nodeName: node.nodeName, log });
+  if (node.driverDir) destroyPodsSocket(node.driverDir);
   // Volumes in memory and on NFS servers are mounts.
   await unmountTree(paths.kubelet);
   if (node.dataplane === false || process.getuid?.() !== 0) return;

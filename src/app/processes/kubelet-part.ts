@@ -3,7 +3,13 @@ import { createEventRecorder, createInformerSet, type Informer, resourceReferenc
 import type { Node } from "../../api/types/core.v1.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
 import type { KeepRunning, World } from "../../lib/base/index.ts";
-import { createLinuxHost, createLogind, type KubeletServer, serveKubelet } from "../../node/kubelet/edge/index.ts";
+import {
+  createLinuxHost,
+  createLogind,
+  type KubeletServer,
+  serveKubelet,
+  servePodsApi,
+} from "../../node/kubelet/edge/index.ts";
 import { createKubelet, type KubeletOptions } from "../../node/kubelet/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { NetworkPolicies } from "../../node/policy/index.ts";
@@ -154,6 +160,7 @@ async function startKubelet(
     ...tls,
   });
   parts.add("kubelet server", () => server.close());
+  parts.add("Pods API", servePodsApi(config.driverDir, kubelet.podsApi, world.log));
   await kubelet.start();
   parts.add("kubelet", () => kubelet.stop());
   return server;

@@ -6,7 +6,7 @@ export { listenGrpc } from "./edge/listen.ts";
 export type { GrpcServer, GrpcServerOptions } from "./edge/listen.ts";
 export { stream, unary } from "./method.ts";
 export type { Method, ServerCall, StreamHandler } from "./method.ts";
-export { bool, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "./proto.ts";
+export { bool, byteArrays, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "./proto.ts";
 export type { Init, MessageOf, MessageType } from "./proto.ts";
 export { RpcError } from "./status.ts";
 export type { Code } from "./status.ts";

@@ -67,6 +67,11 @@ export const bytes = (number: number): Field<Uint8Array> => ({
   isRepeated: false,
   initial: noBytes,
 });
+export const byteArrays = (number: number): Field<readonly Uint8Array[]> => ({
+  ...bytes(number),
+  isRepeated: true,
+  initial: noItems,
+});
 /** Bytes as a binary string, one character for each byte, like the keys of the store. */
 export const key = (number: number): Field<string> => ({ number, kind: "key", isRepeated: false, initial: "" });
 export const keys = (number: number): Field<readonly string[]> => ({

@@ -33,6 +33,7 @@ import { createRuntimeCache } from "./pod/runtime-cache.ts";
 import { createStatusWriter } from "./pod/status-writer.ts";
 import { createProbeManager } from "./probes/probe-manager.ts";
 import { configurationOf } from "./server/configuration.ts";
+import { PodsApi } from "./server/pods-api.ts";
 import { createKubeletApi, type KubeletApi } from "./server/routes.ts";
 import { NodeShutdown, type NodeShutdownOptions } from "./shutdown/node-shutdown.ts";
 import { MirrorPods } from "./static/mirror-pods.ts";
@@ -102,6 +103,8 @@ export interface Kubelet {
   stop(): Promise<void>;
   /** Answers the requests to port 10250. */
   readonly api: KubeletApi;
+  /** The gRPC methods by which programs of the node read its pods. */
+  readonly podsApi: PodsApi["methods"];
   /** As last read or written. */
   readonly node: Node | undefined;
 }
@@ -179,6 +182,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       // The registration of a CSI driver changes the Node, so that must exist.
       for (const part of [parts.plugins, drivers, parts.volumePlugins.drivers]) await part.start();
       unsubscribe.push(await followPods(parts));
+      parts.podsApi.isReady = true;
       await parts.images.start();
       parts.storage.start();
     },
@@ -206,6 +210,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       reports,
       configuration: () => configurationOf({ ...options, podPidsLimit: parts.podPidsLimit() }),
     }),
+    podsApi: parts.podsApi.methods,
     get node() {
       return nodeAgent.node;
     },
@@ -333,10 +338,11 @@ function createParts(options: KubeletOptions) {
     nodeMemoryBytes: () => hostInfo?.machine.memoryBytes ?? 0,
     defaultSeccomp: (options.seccompDefault ?? true) ? "runtimeDefault" : "unconfined",
   });
+  const podsApi = new PodsApi();
   const workers: PodWorkers = new PodWorkers({
     ...{ world, client, runtime, runtimeCache, host, events, probes, volumes, devices, images, references, statuses },
     ...{ names, podsDirectory, podDirectory, facts, startContainer },
-    ...{ logRoot, logs, features },
+    ...{ logRoot, logs, features, podsApi },
     podsOfDrivers: () => [...devices.podUids(), ...volumePlugins.csi.podUids()],
     node: () => nodeAgent.node,
     isShuttingDown,
@@ -411,7 +417,7 @@ function createParts(options: KubeletOptions) {
   return {
     ...{ readHostInfo, recorder, runtimeCache, pods, services, references, drivers, devices, probes, statuses },
     ...{ nodeAgent, workers, probeCounts, storage, eviction, certificates, images: imageCollector },
-    ...{ staticPods, mirrors, shutdown, plugins, volumePlugins },
+    ...{ staticPods, mirrors, shutdown, plugins, volumePlugins, podsApi },
     async retryPulls() {
       for (const uid of await images.forgetShared()) workers.get(uid)?.imageArrived();
     },

@@ -1,4 +1,4 @@
-/** A gRPC server on a TCP port: plain, or with TLS and client certificates. */
+/** A gRPC server on a TCP port, plain or with TLS and client certificates, or on a Unix socket. */
 import type { Socket } from "bun";
 import { type ListenAddress, type Logger, reopenListener, tlsCiphers } from "../../base/index.ts";
 import type { Method } from "../method.ts";
@@ -10,6 +10,8 @@ export interface GrpcServerOptions {
   readonly address: string;
   /** 0 for any free one. */
   readonly port: number;
+  /** Of a Unix socket to use instead of address and port. */
+  readonly path?: string;
   /** PEM. Clients need a certificate of `clientCa`. Undefined: plain TCP without authentication. */
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;
   readonly methods: ReadonlyMap<string, Method>;
@@ -107,10 +109,11 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
   };
   const listen = (address: ListenAddress, tls: GrpcServerOptions["tls"]) =>
     Bun.listen<Client>({ ...address, ...(tls && { tls: tlsOptions(tls) }), socket: sockets });
-  let listener = listen({ hostname: options.address, port: options.port }, options.tls);
-  const { hostname, port } = listener;
+  const onSocket = options.path === undefined ? undefined : Bun.listen<Client>({ unix: options.path, socket: sockets });
+  let listener = onSocket ? undefined : listen({ hostname: options.address, port: options.port }, options.tls);
+  const { hostname = "", port = 0 } = listener ?? {};
   const close = async (): Promise<void> => {
-    listener.stop();
+    (listener ?? onSocket)!.stop();
     const reason = new RpcError("Unavailable", "the server is stopping");
     for (const { data } of clients) data.connection.shutDown(reason);
     if (clients.size === 0) return;
@@ -128,7 +131,7 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
   return {
     port,
     reload(tls) {
-      if (closing !== undefined) return;
+      if (closing !== undefined || listener === undefined) return;
       listener = reopenListener(listener, { hostname, port }, (address) => listen(address, tls));
     },
     close: () => (closing ??= close()),

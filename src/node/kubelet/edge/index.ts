@@ -3,3 +3,4 @@ export { destroyCsiMounts } from "./storage/destroy-volumes.ts";
 export { createLinuxHost } from "./linux-host.ts";
 export { serveKubelet, type KubeletServer, type KubeletServerOptions, type KubeletTls } from "./https-server.ts";
 export { createLogind } from "./logind.ts";
+export { destroyPodsSocket, servePodsApi } from "./pods-socket.ts";

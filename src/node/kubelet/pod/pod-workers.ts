@@ -32,6 +32,7 @@ export interface PodWorkersOptions extends Omit<
   readonly isShuttingDown: () => boolean;
   /** Static pods have no API object for their status, and none to delete. */
   readonly staticPods: { report(pod: Pod, status: PodStatus): void; removed(podUid: string): void };
+  readonly podsApi: { set(pod: Pod, status: PodStatus): void; delete(podUid: string): void };
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
   /** Uids of the pods for which drivers have prepared or mounted something. */
@@ -133,13 +134,18 @@ export class PodWorkers {
   }
 
   #add(pod: Pod, sizes?: SavedSizes): PodWorker {
-    const { statuses, staticPods } = this.#options;
+    const { statuses, staticPods, podsApi } = this.#options;
     const isStatic = isStaticPod(pod);
+    podsApi.set(pod, pod.status ?? { phase: "Pending" });
     const worker = new PodWorker(
       {
         ...this.#options,
         runtimeHandlerOf: (each) => this.#runtimeHandlerOf(each),
-        report: (reported, status) => (isStatic ? staticPods.report(reported, status) : statuses.set(reported, status)),
+        report(reported, status) {
+          podsApi.set(reported, status);
+          if (isStatic) staticPods.report(reported, status);
+          else statuses.set(reported, status);
+        },
         onTerminated: (terminated) => void (isStatic || this.#deleteObject(terminated)),
         onRemoved: (uid) => this.#forget(uid),
       },
@@ -248,6 +254,7 @@ export class PodWorkers {
     images.forget(uid);
     statuses.forget(uid);
     this.#options.staticPods.removed(uid);
+    this.#options.podsApi.delete(uid);
   }
 }
 
