@@ -7,9 +7,12 @@
 import { join } from "node:path";
 import { writeSite } from "../src/lib/sites/edge.ts";
 import type { Site } from "../src/lib/sites/index.ts";
+import { buildDocs } from "./docs/site.ts";
 
 /** By the first segment of their paths. A browser that asks for `/` gets the first one. */
-const sites: Readonly<Record<string, () => Promise<Site>>> = {};
+const sites: Readonly<Record<string, () => Promise<Site>>> = {
+  docs: buildDocs,
+};
 
 export const sitesFolder = "dist/sites";
 

@@ -1,0 +1,32 @@
+/** The fenced blocks of a page, and the commands that prepare their tests. CONTRIBUTING.md has the rules. */
+
+export interface Block {
+  /** `docs/ingress.md:12` */
+  readonly place: string;
+  /** The first word of the fence; `setup` for the comment `<!-- setup`, which readers do not see. */
+  readonly language: string;
+  /** The rest of the fence: `file=web.yaml not-run="why"`. A word without a value has an empty one. */
+  readonly marks: ReadonlyMap<string, string>;
+  readonly text: string;
+}
+
+const blockPattern = /^( *)(?:(`{3,})(.*)\n([^]*?)^ *\2$|<!-- (setup.*)\n([^]*?)^ *-->)/gm;
+
+export function readBlocks(file: string, markdown: string): readonly Block[] {
+  return [...markdown.matchAll(blockPattern)].map((match) => {
+    const [, indent, , fence, code, setup, commands] = match;
+    const [, language = "", rest = ""] = /^(\S*)(.*)/.exec(fence ?? setup!)!;
+    const marks = [...rest.matchAll(/([^\s=]+)(?:="([^"]*)"|=(\S+))?/g)];
+    return {
+      place: `${file}:${markdown.slice(0, match.index).split("\n").length}`,
+      language,
+      marks: new Map(marks.map(([, name, quoted, plain]) => [name!, quoted ?? plain ?? ""])),
+      text: (code ?? commands!).replace(new RegExp(`^${indent}`, "gm"), ""),
+    };
+  });
+}
+
+/** Replaces each block by what `replace` returns, with the block's indentation. */
+export function replaceBlocks(markdown: string, replace: (block: Block) => string): string {
+  return markdown.replace(blockPattern, (text, indent: string) => indent + replace(readBlocks("", text)[0]!));
+}

@@ -1,0 +1,40 @@
+/** Colours for code blocks. The only file that imports highlight.js; browsers get its result, not the library. */
+import { readTranscript } from "./shell.ts";
+
+interface Highlighter {
+  registerLanguage(name: string, grammar: () => object): void;
+  getLanguage(name: string): object | undefined;
+  highlight(code: string, options: { readonly language: string }): { readonly value: string };
+}
+
+// An import would bring the library's declarations, which add the types of browsers to the whole repository.
+const highlighter = require("highlight.js/lib/core") as Highlighter;
+for (const name of ["diff", "dockerfile", "go", "ini", "json", "typescript", "yaml"])
+  highlighter.registerLanguage(name, require(`highlight.js/lib/languages/${name}`));
+
+/** The library's grammar of bash colours every word that is also the name of a Unix program, such as `top`. */
+highlighter.registerLanguage("sh", () => ({
+  contains: [
+    { scope: "comment", begin: /(?<=^|\s)#/, end: /$/ },
+    { scope: "string", begin: /'/, end: /'/ },
+    { scope: "string", begin: /"/, end: /"/, contains: [{ match: /\\./ }] },
+    { scope: "attr", match: /(?<=\s)--?[a-zA-Z][\w-]*/ },
+  ],
+}));
+
+/** Returns HTML. Unknown languages stay plain. */
+export function highlight(code: string, language: string): string {
+  if (language === "console") return highlightTranscript(code);
+  if (!highlighter.getLanguage(language)) return Bun.escapeHTML(code);
+  return highlighter.highlight(code, { language }).value;
+}
+
+/** The copy button takes only the elements of the class `command`. */
+function highlightTranscript(code: string): string {
+  const span = (name: string, html: string) => `<span class="${name}">${html}</span>`;
+  const steps = readTranscript(code).map(({ prompt, command, output }) => {
+    const typed = span("prompt", Bun.escapeHTML(prompt)) + span("command", highlight(command, "sh"));
+    return output === "" ? typed : `${typed}\n${span("output", Bun.escapeHTML(output))}`;
+  });
+  return steps.join("\n");
+}

@@ -1,0 +1,80 @@
+/** What every page has around its text: header, navigation, list of headings, search. */
+import { addressOf, decisionsFile, type Entry, homeFile, type Section, siteRoot } from "./navigation.ts";
+import type { Page } from "./page.ts";
+
+export interface Frame {
+  readonly navigation: readonly Section[];
+  readonly version: string;
+  readonly assets: Readonly<Record<"style" | "script" | "search" | "icon", string>>;
+}
+
+const escape = Bun.escapeHTML;
+
+export function layout(file: string, page: Page, { navigation, version, assets }: Frame): string {
+  const listed = file.startsWith("docs/decisions/") ? decisionsFile : file;
+  const section = navigation.find(({ entries }) => entries.some((entry) => entry.file === listed));
+  const isHome = file === homeFile;
+  return `<!doctype html>
+<html lang="en" data-search="${assets.search}">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>${isHome ? "" : `${escape(page.title)} · `}kubun documentation</title>
+<link rel="icon" href="${assets.icon}">
+<link rel="stylesheet" href="${assets.style}">
+<script src="${assets.script}"></script>
+</head>
+<body${isHome ? ' class="home"' : ""}>
+<header>
+<a class="skip" href="#page-text">Skip to the text</a>
+<button id="open-menu" popovertarget="page-menu" aria-label="Pages">${icon("M4 7h16M4 12h16M4 17h16")}</button>
+<a class="brand" href="${siteRoot}"><img src="${assets.icon}" alt="" width="26" height="26">kubun <span>docs ${escape(version)}</span></a>
+<button id="open-search" aria-label="Search" aria-keyshortcuts="/">${icon("M4 11a7 7 0 1 0 14 0 7 7 0 1 0-14 0m12 5 4.5 4.5")}<span>Search</span><kbd aria-hidden="true">/</kbd></button>
+<a class="dashboard" href="/ui/">Dashboard</a>
+<button id="switch-theme" aria-label="Switch between light and dark">${icon("M20 14.5A8.5 8.5 0 1 1 9.5 4a7 7 0 0 0 10.5 10.5Z")}</button>
+</header>
+<div class="columns">
+<nav id="page-menu" popover aria-label="Pages">${navigation.map((each) => menuSection(each, listed, each === (section ?? navigation[0]))).join("")}</nav>
+<main id="page-text">
+${section ? `<p class="section">${escape(section.title)}</p>` : ""}
+${page.html}
+${neighbours(file, navigation)}
+</main>
+${isHome ? "" : outline(page)}
+</div>
+<dialog id="search-dialog" aria-label="Search">
+<input type="search" aria-label="Search the documentation" placeholder="Search the documentation" autocomplete="off">
+<p role="status"></p>
+<ul></ul>
+</dialog>
+</body>
+</html>
+`;
+}
+
+const icon = (path: string): string =>
+  `<svg viewBox="0 0 24 24" width="20" height="20" aria-hidden="true"><path d="${path}"/></svg>`;
+
+function menuSection({ title, entries }: Section, current: string, isOpen: boolean): string {
+  const item = ({ file, title: name }: Entry) =>
+    `<li><a href="${addressOf(file)}"${file === current ? ' aria-current="page"' : ""}>${escape(name)}</a></li>`;
+  return `<details${isOpen ? " open" : ""}><summary>${escape(title)}</summary><ul>${entries.map(item).join("")}</ul></details>`;
+}
+
+function outline({ parts }: Page): string {
+  const items = parts
+    .filter(({ level }) => level === 2 || level === 3)
+    .map(({ level, anchor, heading }) => `<li class="level-${level}"><a href="#${anchor}">${escape(heading)}</a></li>`);
+  if (items.length < 2) return "";
+  return `<nav class="outline" aria-label="On this page"><p>On this page</p><ul>${items.join("")}</ul></nav>`;
+}
+
+function neighbours(file: string, navigation: readonly Section[]): string {
+  const entries = navigation.flatMap((section) => section.entries);
+  const index = entries.findIndex((entry) => entry.file === file);
+  if (index < 0) return "";
+  const link = (entry: Entry | undefined, relation: string, label: string) =>
+    entry ? `<a rel="${relation}" href="${addressOf(entry.file)}"><span>${label}</span>${escape(entry.title)}</a>` : "";
+  const links = link(entries[index - 1], "prev", "Previous") + link(entries[index + 1], "next", "Next");
+  return `<nav class="neighbours" aria-label="Previous and next page">${links}</nav>`;
+}

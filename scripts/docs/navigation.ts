@@ -1,0 +1,44 @@
+/** The pages of the documentation. docs/README.md is their only list: a heading is a section, a list item a page. */
+import { readFileSync } from "node:fs";
+import { posix } from "node:path";
+
+export interface Entry {
+  /** Path in the repository: `docs/ingress.md`. */
+  readonly file: string;
+  readonly title: string;
+}
+
+export interface Section {
+  readonly title: string;
+  readonly entries: readonly Entry[];
+}
+
+export const homeFile = "docs/README.md";
+/** This page has a list of its own. Its pages are on the site, but not in the navigation. */
+export const decisionsFile = "docs/decisions/README.md";
+export const siteRoot = "/docs/";
+
+export function readNavigation(): readonly Section[] {
+  const [, ...sections] = readFileSync(homeFile, "utf8").split(/^## /m);
+  return sections.map((text) => ({ title: text.split("\n", 1)[0]!, entries: entriesOf(text) }));
+}
+
+function entriesOf(text: string): readonly Entry[] {
+  const items = [...text.matchAll(/^- \[([^\]]+)\]\(([^)#]+\.md)\)/gm)];
+  return items.map(([, title, target]) => ({ title: title!, file: posix.join("docs", target!) }));
+}
+
+/** All Markdown files that become pages. */
+export function pageFiles(navigation: readonly Section[]): readonly string[] {
+  const decisions = [...new Bun.Glob("docs/decisions/[0-9]*.md").scanSync()].sort();
+  return [homeFile, ...navigation.flatMap(({ entries }) => entries.map(({ file }) => file)), ...decisions];
+}
+
+/** `docs/ingress.md` → `/docs/ingress/`, `docs/README.md` → `/docs/`, `bench/RESULTS.md` → `/docs/bench/results/`. */
+export const addressOf = (file: string): string =>
+  siteRoot +
+  file
+    .replace(/^docs\//, "")
+    .replace(/README\.md$/, "")
+    .replace(/\.(md|yaml)$/, "/")
+    .toLowerCase();

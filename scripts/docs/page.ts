@@ -1,0 +1,116 @@
+/** One Markdown file as HTML. Bun renders it; the functions here add what a forge adds, and fit links to the site. */
+import { type Block, replaceBlocks } from "./blocks.ts";
+import { highlight } from "./highlight.ts";
+
+export interface Page {
+  /** Plain text. */
+  readonly title: string;
+  readonly html: string;
+  /** The text below each heading; the first part is that of the title. */
+  readonly parts: readonly Part[];
+}
+
+export interface Part {
+  readonly level: number;
+  readonly anchor: string;
+  /** Plain text, as is `text`. */
+  readonly heading: string;
+  readonly text: string;
+}
+
+/** Turn targets, as the Markdown has them, into addresses of the site. */
+export interface Addresses {
+  /** `source`: the target is a file of the repository that is not on the site. */
+  link(target: string): { readonly address: string } | { readonly source: string };
+  /** `dark`: the picture for the dark theme, if there is one. */
+  picture(target: string): { readonly light: string; readonly dark?: string };
+}
+
+export function renderPage(markdown: string, addresses: Addresses): Page {
+  // Bun's renderer drops the marks of a fence, so blocks go around it as numbered comments.
+  const blocks: Block[] = [];
+  const prose = replaceBlocks(markdown, (block) => `<!--block ${blocks.push(block) - 1}-->`);
+  const html = fitElements(anchorHeadings(Bun.markdown.html(prose)), addresses)
+    .replace(/<!--block (\d+)-->/g, (_, number: string) => renderBlock(blocks[Number(number)]!))
+    .replace(/<!--[^]*?-->/g, "");
+  const parts = partsOf(html);
+  return { title: parts[0]?.heading ?? "", html, parts };
+}
+
+function renderBlock({ language, marks, text }: Block): string {
+  if (language === "setup") return "";
+  const file = marks.get("file");
+  const caption = file ? `<div class="file">${Bun.escapeHTML(file)}</div>` : "";
+  const code = highlight(text.trimEnd(), language);
+  return `<div class="block" data-language="${Bun.escapeHTML(language)}">${caption}<pre tabindex="0"><code>${code}</code></pre></div>`;
+}
+
+/** Gives headings the anchors that GitHub gives them, so that the same links work in both places. */
+function anchorHeadings(html: string): string {
+  const used = new Map<string, number>();
+  return html.replace(/<h(\d)>([^]*?)<\/h\1>/g, (_, level: string, inner: string) => {
+    const name = plainText(inner)
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}_\- ]/gu, "")
+      .replaceAll(" ", "-");
+    const before = used.get(name) ?? 0;
+    used.set(name, before + 1);
+    const anchor = before === 0 ? name : `${name}-${before}`;
+    const isLinked = level !== "1" && !inner.includes("<a ");
+    return `<h${level} id="${anchor}">${isLinked ? `<a href="#${anchor}">${inner}</a>` : inner}</h${level}>`;
+  });
+}
+
+function fitElements(html: string, addresses: Addresses): string {
+  // Markdown has no tables without a head, and no cells in a head that are not headers.
+  const tables = html
+    .replace(/<thead>\s*<tr>(<th[^>]*><\/th>)+<\/tr>\s*<\/thead>/g, "")
+    .replace(/<th( [^>]*)?><\/th>/g, "<td></td>");
+  // Browsers would break a line between the dashes of a flag and its name.
+  const flags = tables.replace(/<code>[^<]*/g, (code) =>
+    code.replace(/(?<=[> ])--?\w[\w-]{0,24}/g, '<span class="flag">$&</span>'),
+  );
+  return new HTMLRewriter()
+    .on("table", {
+      element(table) {
+        table.before('<div class="table" tabindex="0">', { html: true }).after("</div>", { html: true });
+      },
+    })
+    .on("a[href]", {
+      element(link) {
+        const target = addresses.link(link.getAttribute("href")!);
+        if ("address" in target) return void link.setAttribute("href", target.address);
+        link.tagName = "span";
+        link.removeAttribute("href").setAttribute("class", "source");
+        link.setAttribute("title", `${target.source} in the source code`);
+      },
+    })
+    .on("img", {
+      element(image) {
+        const { light, dark } = addresses.picture(image.getAttribute("src")!);
+        const picture = (address: string, theme: string) =>
+          `<a class="picture ${theme}" href="${address}"><img src="${address}" alt="${image.getAttribute("alt")}" loading="lazy"></a>`;
+        image.replace(dark ? picture(light, "light") + picture(dark, "dark") : picture(light, "any"), { html: true });
+      },
+    })
+    .transform(flags);
+}
+
+function partsOf(html: string): readonly Part[] {
+  const found = html.matchAll(/<h(\d) id="([^"]*)">([^]*?)<\/h\1>([^]*?)(?=<h\d |$)/g);
+  return [...found].map(([, level, anchor, heading, body]) => ({
+    level: Number(level),
+    anchor: anchor!,
+    heading: plainText(heading!),
+    text: plainText(body!.replace(/<\/(td|th|div)>/g, " ")),
+  }));
+}
+
+const entities: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', "#x27": "'" };
+
+const plainText = (html: string): string =>
+  html
+    .replace(/<[^>]*>/g, "")
+    .replace(/&(#?\w+);/g, (entity, name: string) => entities[name] ?? entity)
+    .replace(/\s+/g, " ")
+    .trim();

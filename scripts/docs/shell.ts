@@ -1,0 +1,74 @@
+/** As much of the shell's syntax as the documentation needs: where a command ends, and which words it has. */
+
+export interface Step {
+  /** `$ ` or `m1$ `; empty in a script. */
+  readonly prompt: string;
+  /** May have several lines. */
+  readonly command: string;
+  /** What the page shows below the command; empty if it shows nothing. */
+  readonly output: string;
+}
+
+/** The commands of a block in the language `sh`. */
+export function readScript(text: string): readonly Step[] {
+  const lines = text.trimEnd().split("\n");
+  const steps: Step[] = [];
+  while (lines.length > 0) {
+    const command = takeCommand(lines);
+    if (programsOf(command).length > 0) steps.push({ prompt: "", command, output: "" });
+  }
+  return steps;
+}
+
+const promptPattern = /^[\w-]*\$ /;
+
+/** The commands and outputs of a block in the language `console`. Throws if it does not begin with a prompt. */
+export function readTranscript(text: string): readonly Step[] {
+  const lines = text.trimEnd().split("\n");
+  const steps: Step[] = [];
+  while (lines.length > 0) {
+    const [prompt] = promptPattern.exec(lines[0]!) ?? [];
+    if (prompt === undefined) throw new Error(`a console block must begin with "$ ", not with "${lines[0]}"`);
+    lines[0] = lines[0]!.slice(prompt.length);
+    const command = takeCommand(lines);
+    const next = lines.findIndex((line) => promptPattern.test(line));
+    steps.push({ prompt, command, output: lines.splice(0, next < 0 ? lines.length : next).join("\n") });
+  }
+  return steps;
+}
+
+/** Removes the lines of one command from `lines`. */
+function takeCommand(lines: string[]): string {
+  let command = lines.shift()!;
+  while (lines.length > 0 && !isComplete(command)) command += `\n${lines.shift()}`;
+  return command;
+}
+
+/** A here-document, a comment, an operator, a word, or a quote that does not end. */
+const tokenPattern =
+  /<<-?\s*(['"]?)(\w+)\1(?:[^]*?\n\s*\2$)?|#.*|\\\n|\$\(|<\(|\d?>&\d|\d?>>?|&&|\|\||[<|;&()\n]|(?:\\.|'[^']*'|"(?:\\[^]|[^"\\])*"|\$(?!\()|[^\s'"\\$<>|;&()])+|['"\\]/gm;
+
+const tokensOf = (command: string): readonly string[] =>
+  (command.match(tokenPattern) ?? []).filter((token) => !token.startsWith("#") && token !== "\\\n");
+
+function isComplete(command: string): boolean {
+  const tokens = tokensOf(command);
+  const isOpen = (token: string) => /^['"\\]$/.test(token) || (token.startsWith("<<") && !token.includes("\n"));
+  if (tokens.some(isOpen) || ["|", "&&", "||"].includes(tokens.at(-1) ?? "")) return false;
+  const firstWords = programsOf(command).map(([first]) => first!);
+  const count = (...words: string[]) => firstWords.filter((word) => words.includes(word)).length;
+  return count("for", "while", "until", "if", "case") === count("done", "fi", "esac");
+}
+
+/** The words of each program that the command runs, without quotes and redirections: `a b | c` → `[a, b], [c]`. */
+export function programsOf(command: string): readonly (readonly string[])[] {
+  const programs: string[][] = [[]];
+  let isFileName = false;
+  for (const token of tokensOf(command)) {
+    if (/^([$<]?\(|&&|\|\||[|;&)\n])$/.test(token)) programs.push([]);
+    else if (/^(<|\d?>>?)$/.test(token)) isFileName = true;
+    else if (isFileName) isFileName = false;
+    else if (!/^(<<|\d?>&)/.test(token)) programs.at(-1)!.push(token.replace(/'([^']*)'|"([^"]*)"/g, "$1$2"));
+  }
+  return programs.filter((words) => words.length > 0);
+}

@@ -1,0 +1,93 @@
+/** Builds the documentation site from docs/. Decision 0074 explains the choices. */
+import { existsSync, readFileSync } from "node:fs";
+import { posix } from "node:path";
+import { version } from "../../package.json";
+import type { Site } from "../../src/lib/sites/index.ts";
+import { type Frame, layout } from "./layout.ts";
+import { addressOf, homeFile, pageFiles, readNavigation, siteRoot } from "./navigation.ts";
+import { type Addresses, type Page, renderPage } from "./page.ts";
+
+/** Pictures have style elements, and some browsers apply the policy to them. */
+const contentSecurityPolicy =
+  "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self'; connect-src 'self'; " +
+  "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+const notFound = `# No such page\n\nThis address is not part of the documentation. Try the search, or the [list of all pages](README.md).`;
+const browserFolder = "scripts/docs/browser";
+
+type Files = Map<string, string | Uint8Array>;
+
+export async function buildDocs(): Promise<Site> {
+  const files: Files = new Map();
+  const navigation = readNavigation();
+  const sources = new Map(pageFiles(navigation).map((file) => [file, readFileSync(file, "utf8")]));
+  for (const file of new Bun.Glob("examples/*.yaml").scanSync()) sources.set(file, examplePage(file));
+  const render = (file: string, markdown: string) => renderPage(markdown, addressesFrom(file, sources, files));
+  const pages = new Map([...sources].map(([file, markdown]) => [file, render(file, markdown)]));
+
+  const asset = (name: string) => addAsset(files, name, readFileSync(`${browserFolder}/${name}`));
+  const search = await bundleSearch(addAsset(files, "parts.json", searchParts(pages)));
+  const frame: Frame = {
+    navigation,
+    version,
+    assets: {
+      ...{ style: asset("style.css"), script: asset("page.js"), icon: asset("icon.svg") },
+      search: addAsset(files, "search.js", search),
+    },
+  };
+  for (const [file, page] of pages)
+    files.set(`${addressOf(file).slice(siteRoot.length)}index.html`, layout(file, page, frame));
+  files.set("404.html", layout("", render(homeFile, notFound), frame));
+  return { files, contentSecurityPolicy, fallback: { file: "404.html", status: 404 } };
+}
+
+const examplePage = (file: string): string =>
+  `# ${file}\n\n\`\`\`yaml file=${posix.basename(file)}\n${readFileSync(file, "utf8")}\`\`\`\n`;
+
+function addressesFrom(file: string, sources: ReadonlyMap<string, string>, files: Files): Addresses {
+  const pathOf = (target: string) => posix.join(posix.dirname(file), target);
+  const addPicture = (path: string) => addAsset(files, posix.basename(path), readFileSync(path));
+  return {
+    link(target) {
+      if (/^(\w+:|#)/.test(target)) return { address: target };
+      const [name = "", anchor] = target.split("#");
+      const path = pathOf(name);
+      const page = [path, posix.join(path, "README.md")].find((each) => sources.has(each));
+      return page ? { address: addressOf(page) + (anchor ? `#${anchor}` : "") } : { source: path };
+    },
+    picture(target) {
+      const dark = pathOf(target.replace(/\.\w+$/, "-dark$&"));
+      return { light: addPicture(pathOf(target)), ...(existsSync(dark) ? { dark: addPicture(dark) } : {}) };
+    },
+  };
+}
+
+/** Returns the address, which has a hash of the content. */
+function addAsset(files: Files, name: string, content: string | Uint8Array): string {
+  const path = `assets/${name.replace(/\.\w+$/, `-${Bun.SHA256.hash(content, "hex").slice(0, 10)}$&`)}`;
+  files.set(path, content);
+  return siteRoot + path;
+}
+
+/** What the browser searches in. Pages for people who change kubun rank below the others. */
+function searchParts(pages: ReadonlyMap<string, Page>): string {
+  const parts = [...pages]
+    .filter(([file]) => file !== homeFile)
+    .flatMap(([file, { title, parts: own }]) =>
+      own.map(({ level, anchor, heading, text }) => ({
+        address: addressOf(file) + (level === 1 ? "" : `#${anchor}`),
+        ...{ page: title, heading, text },
+        weight: posix.dirname(file) === "docs" ? 1 : 0.3,
+      })),
+    );
+  return JSON.stringify(parts);
+}
+
+async function bundleSearch(partsAddress: string): Promise<string> {
+  const { outputs } = await Bun.build({
+    entrypoints: [`${browserFolder}/search.js`],
+    minify: true,
+    define: { PARTS_ADDRESS: JSON.stringify(partsAddress) },
+  });
+  return outputs[0]!.text();
+}
