@@ -23,8 +23,8 @@ export async function importBusybox(cluster: Cluster): Promise<void> {
   }
 }
 
-/** A tar of a root file system with one static binary and links to it. */
-export async function busyboxTar(): Promise<Uint8Array<ArrayBuffer>> {
+/** A tar of a root file system with one static binary and links to it. `files` are further texts, by path. */
+export async function busyboxTar(files: Readonly<Record<string, string>> = {}): Promise<Uint8Array<ArrayBuffer>> {
   const busybox = cachedTool("busybox");
   if (!busybox) throw new Error("busybox-static could not be fetched");
   const folder = mkdtempSync(join(tmpdir(), "kubun-busybox-"));
@@ -40,6 +40,7 @@ export async function busyboxTar(): Promise<Uint8Array<ArrayBuffer>> {
       "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n",
     );
     writeFileSync(join(root, "etc/group"), "root:x:0:\nnogroup:x:65534:\n");
+    for (const [path, text] of Object.entries(files)) await Bun.write(join(root, path), text);
     const archive = join(folder, "root.tar");
     await must(["tar", "-C", root, "-cf", archive, "."]);
     return new Uint8Array(await Bun.file(archive).arrayBuffer());

@@ -76,7 +76,8 @@ describe.skipIf(obstacle !== undefined)("CIS benchmark", () => {
   });
 
   test("1.2.1, 4.2.1 without an identity there is only health, version and static files", async () => {
-    for (const path of ["/livez", "/readyz", "/version"]) expect((await cluster.fetch(path)).status).toBe(200);
+    for (const path of ["/livez", "/readyz", "/version", "/docs/"])
+      expect((await cluster.fetch(path)).status).toBe(200);
     await cluster.refuses(403, () => cluster.fetch("/api/v1/namespaces"));
     await cluster.refuses(403, () => cluster.fetch("/metrics"));
     const tls = { rejectUnauthorized: false };

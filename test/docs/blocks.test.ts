@@ -1,0 +1,123 @@
+/** Rules for the blocks of the documentation that need no cluster. test/e2e/docs.test.ts runs the commands. */
+import { describe, expect, test } from "bun:test";
+import type { Command } from "commander";
+import { readBlocks, replaceBlocks } from "../../scripts/docs/blocks.ts";
+import { programsOf, readScript, readTranscript } from "../../scripts/docs/shell.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import { processIo } from "../../src/cli/terminal/io.ts";
+import { hasCommands, invocationsOf, pages, stepsOf } from "./pages.ts";
+import { isShownOutput } from "./shown-output.ts";
+
+const blocks = pages.flatMap((page) => page.blocks);
+const places = (wrong: typeof blocks) => wrong.map(({ place }) => place);
+const otherLanguages = ["text", "yaml", "json", "ts", "go", "diff", "dockerfile", "html", "ini"];
+const marks = ["not-run", "new-machine", "with", "file", "part-of"];
+
+describe("blocks", () => {
+  test("every block names a known language, so that no commands escape the tests", () => {
+    expect(places(blocks.filter((block) => !hasCommands(block) && !otherLanguages.includes(block.language)))).toEqual(
+      [],
+    );
+    const hidesCommands = ({ language, text }: (typeof blocks)[number]) => language === "text" && /^\w*\$ /m.test(text);
+    expect(places(blocks.filter(hidesCommands))).toEqual([]);
+  });
+
+  test("marks are known, and a block that is not run says why", () => {
+    expect(places(blocks.filter((block) => block.marks.keys().some((name) => !marks.includes(name))))).toEqual([]);
+    expect(places(blocks.filter((block) => /^\S*$/.test(block.marks.get("not-run") ?? "is run")))).toEqual([]);
+  });
+
+  test("YAML and JSON can be parsed", () => {
+    const parsers: Record<string, (text: string) => unknown> = { yaml: Bun.YAML.parse, json: JSON.parse };
+    for (const { place, language, text } of blocks) expect(() => parsers[language]?.(text), place).not.toThrow();
+  });
+});
+
+describe("commands of agent", () => {
+  const program = createProgram(processIo(), () => undefined);
+  const mistakes = (command: string) =>
+    invocationsOf(command).flatMap(([name, ...words]) => (name === "agent" ? unknownWords(program, words) : []));
+
+  test("exist with their flags, in blocks and in the text", () => {
+    const inBlocks = blocks
+      .filter(hasCommands)
+      .flatMap((block) => stepsOf(block).map(({ command }) => [block.place, command]));
+    // The roadmap names commands that are only planned.
+    const inText = pages
+      .filter(({ file }) => file !== "docs/roadmap.md")
+      .flatMap(({ file, markdown }) =>
+        [...replaceBlocks(markdown, () => "").matchAll(/`([^`]+)`/g)].map(([, code]) => [
+          file,
+          code!.replace(/\s+/g, " "),
+        ]),
+      );
+    const wrong = [...inBlocks, ...inText].flatMap(([place, command]) =>
+      mistakes(command!).map((each) => `${place}: ${each}`),
+    );
+    expect(wrong).toEqual([]);
+  });
+
+  test.each([
+    ["sudo dist/agent up --data-dir /x --node-name=a", []],
+    ["agent -n shop exec -it web -- ls --all", []],
+    ["agent delete pod a --wait=false -y | grep --count a", ["agent delete has no flag -y"]],
+    ["agent token make", ["agent token has no command make"]],
+    ["X=$(agent envtest --fast) go test", ["agent envtest has no flag --fast"]],
+  ])("mistakes of %s", (command, expected) => expect(mistakes(command)).toEqual(expected));
+});
+
+/** Words in capitals or angle brackets, `…` and variables are placeholders. */
+function unknownWords(command: Command, [word, ...rest]: readonly string[], path = "agent"): readonly string[] {
+  if (word === undefined || word === "--") return [];
+  if (!/^--?[a-zA-Z]/.test(word)) {
+    if (command.commands.length === 0) return unknownWords(command, rest, path);
+    const child = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
+    if (child) return unknownWords(child, rest, `${path} ${word}`);
+    return /^[a-z]/.test(word) && word !== "help" ? [`${path} has no command ${word}`] : [];
+  }
+  const isLong = word.startsWith("--");
+  const flag = isLong ? word.split("=")[0]! : word.slice(0, 2);
+  const option = command.options.find(({ long, short }) => [long, short, long?.replace("--no-", "--")].includes(flag));
+  if (!option) return flag === "--help" || flag === "-h" ? [] : [`${path} has no flag ${flag}`];
+  if (option.required) return unknownWords(command, word === flag ? rest.slice(1) : rest, path);
+  // Short flags without a value can be joined: `-it`.
+  const joined = !isLong && !option.optional && /^-\w\w/.test(word) ? [`-${word.slice(2)}`] : [];
+  return unknownWords(command, [...joined, ...rest], path);
+}
+
+describe("reading", () => {
+  test("fences have marks, also in lists, and comments have commands", () => {
+    const found = readBlocks(
+      "a.md",
+      '- a\n  ```sh not-run="no GPU" new-machine\n  ls\n  ```\n\n<!-- setup\nrun_web\n-->\n',
+    );
+    expect(found.map((block) => ({ ...block, marks: Object.fromEntries(block.marks) }))).toEqual([
+      { place: "a.md:2", language: "sh", marks: { "not-run": "no GPU", "new-machine": "" }, text: "ls\n" },
+      { place: "a.md:6", language: "setup", marks: {}, text: "run_web\n" },
+    ]);
+  });
+
+  test("a command goes on after a backslash, in quotes, in loops and in here-documents", () => {
+    const commands = ["a \\\n  b", "c 'd\ne' # it's", "for f in g; do\n  h\ndone", "i <<'EOF'\nj's\nEOF", "k |\n  l"];
+    expect(readScript(`# comment\n${commands.join("\n")}\n`).map(({ command }) => command)).toEqual(commands);
+  });
+
+  test("a transcript has prompts and output", () => {
+    expect(readTranscript("$ a\nb\nc\nm2$ d\n")).toEqual([
+      { prompt: "$ ", command: "a", output: "b\nc" },
+      { prompt: "m2$ ", command: "d", output: "" },
+    ]);
+  });
+
+  test("programs have words without quotes and redirections", () => {
+    expect(programsOf(`a 'b c' > d 2>&1 | e "f" && g $(h i)`)).toEqual([["a", "b c"], ["e", "f"], ["g"], ["h", "i"]]);
+  });
+
+  test.each([
+    ["web-6d4b75cb6d-x7k2p  1/1  Running  4s", "web-79c5b7d8f-bq9zt 1/1 Running 2m5s", true],
+    ["web 1/1 Running", "web 0/1 Running", false],
+    ["ready after 700 ms at 10.0.0.5", "ready after 1.2 s at 127.0.0.1", true],
+    ["NAME\n…\nlast", "NAME\na\nb\nlast\n", true],
+    ["created", "created\nWarning: something else", false],
+  ])("%j shows %j: %p", (shown, real, expected) => expect(isShownOutput(shown, real)).toBe(expected));
+});

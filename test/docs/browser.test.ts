@@ -1,0 +1,90 @@
+/** The documentation site in Chromium, served as the API server serves it. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { buildDocs } from "../../scripts/docs/site.ts";
+import { openSite, writeSite } from "../../src/lib/sites/edge.ts";
+import { accessibilityViolations, type Browser, findChromium, launchBrowser, type Page } from "../support/browser.ts";
+import { eventually } from "../support/eventually.ts";
+import { testFolder } from "../support/test-folder.ts";
+
+const chromium = await findChromium();
+const phone = { width: 360, height: 740 };
+const desktop = { width: 1400, height: 900 };
+
+describe.skipIf(chromium === undefined)("the documentation in a browser", () => {
+  let browser: Browser;
+  let server: Bun.Server<undefined>;
+  beforeAll(async () => {
+    const folder = testFolder();
+    await writeSite(folder, await buildDocs());
+    const serve = openSite(folder);
+    server = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch: async (request) => (await serve(request, new URL(request.url)))!,
+    });
+    browser = await launchBrowser(chromium!);
+  });
+  afterAll(async () => {
+    await browser.close();
+    await server.stop(true);
+  });
+
+  /** Fails if a script fails, the Content-Security-Policy is violated, or another host is asked. */
+  async function visit(options: Parameters<Browser["newPage"]>[0], act: (page: Page) => Promise<void>): Promise<void> {
+    await using page = await browser.newPage({ baseURL: server.url.href, viewport: desktop, ...options });
+    const faults: string[] = [];
+    page.on("pageerror", (error) => faults.push(error.message));
+    page.on("console", (message) => message.type() === "error" && faults.push(message.text()));
+    page.on("request", (request) => request.url().startsWith(server.url.href) || faults.push(request.url()));
+    await act(page);
+    expect(faults).toEqual([]);
+  }
+
+  // These pages have all kinds of elements: cards, pictures, tables, and blocks in each language.
+  test.each([
+    ["", "light", desktop],
+    ["", "dark", phone],
+    ["concepts/", "dark", desktop],
+    ["from-kubernetes/", "light", phone],
+    ["contributing/", "light", desktop],
+  ] as const)("/docs/%s is accessible in %s, and fits %o", (path, colorScheme, viewport) =>
+    visit({ colorScheme, viewport }, async (page) => {
+      await page.goto(`/docs/${path}`);
+      expect(await accessibilityViolations(page)).toEqual([]);
+      expect(await page.evaluate<number>("document.documentElement.scrollWidth")).toBeLessThanOrEqual(viewport.width);
+    }),
+  );
+
+  test("the search works with the keyboard, and forgives a typing error", () =>
+    visit({}, async (page) => {
+      await page.goto("/docs/");
+      await page.keyboard.press("/");
+      await page.keyboard.type("replacing autority");
+      await page.locator("dialog li:first-child", { hasText: "Replacing an authority" }).waitFor();
+      expect(await accessibilityViolations(page)).toEqual([]);
+      await page.keyboard.press("ArrowDown");
+      await page.keyboard.press("Enter");
+      await page.waitForURL("**/docs/certificates/#replacing-an-authority");
+    }));
+
+  test("a phone has a menu, and the chosen theme stays", () =>
+    visit({ viewport: phone, colorScheme: "light" }, async (page) => {
+      await page.goto("/docs/");
+      await page.getByRole("button", { name: "Switch between light and dark" }).click();
+      await page.getByRole("button", { name: "Pages" }).click();
+      await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Limits" }).click();
+      await page.waitForURL("**/docs/limits/");
+      expect(await page.evaluate<string>("getComputedStyle(document.body).colorScheme")).toBe("dark");
+    }));
+
+  test("the copy button leaves out prompts and output", () =>
+    visit({ permissions: ["clipboard-read", "clipboard-write"] }, async (page) => {
+      await page.goto("/docs/concepts/");
+      await page.getByRole("button", { name: "Copy" }).first().click();
+      const copied = await eventually(
+        "the copy",
+        async () => (await page.evaluate<string>("navigator.clipboard.readText()")) || false,
+      );
+      expect(copied).toBe("sudo agent get nodes");
+    }));
+});

@@ -1,0 +1,63 @@
+# The first process of a machine of machine.ts, in new namespaces. It hides the folders that commands of the
+# documentation change, and then runs the commands that arrive on standard input.
+#
+#   bash machine.sh FOLDER [NAME=PROGRAM]...
+set -e
+folder=$1
+shift
+mkdir -p "$folder"/{bin,home,tmp,srv,var/lib,var/log}
+for program in "$@"; do
+  touch "$folder/bin/${program%%=*}"
+  mount -n --bind "${program#*=}" "$folder/bin/${program%%=*}"
+done
+mount -n --rbind "$folder" /mnt
+for path in /tmp /srv /var/lib /var/log; do mount -n --bind "/mnt$path" "$path"; done
+mount -n -t tmpfs run /run
+mkdir /run/.etc /run/.etc-work
+mount -n -t overlay -o lowerdir=/etc,upperdir=/run/.etc,workdir=/run/.etc-work etc /etc
+export HOME=/mnt/home PATH=/mnt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+cd
+busybox hostname m1
+# Old versions of curl do not know that these names mean this machine.
+echo 127.0.0.1 localhost m1 shop.localhost hello.localhost >/etc/hosts
+busybox ip link set lo up
+set +e -m -o pipefail
+
+sudo() { "$@"; }
+
+# Functions for `<!-- setup` comments. CONTRIBUTING.md lists them.
+
+# The tests reach no registry. This image stands in for nginx and for applications: busybox as a web server on port 80.
+stand_in=(--change 'CMD ["sh", "-c", "trap exit TERM; httpd -f -p 80 -h /usr/share/nginx/html & wait"]' --change 'EXPOSE 80')
+
+load_image() {
+  for name in "$@"; do agent image import /mnt/stand-in.tar "$name" "${stand_in[@]}" || return; done
+}
+
+# A Deployment and a Service, both called web, whose pods are ready.
+run_web() {
+  load_image nginx:alpine && agent apply -f web.yaml && agent rollout status deploy/web
+}
+
+# Docker, with the stand-in as nginx:alpine.
+start_docker() {
+  dockerd --bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false \
+    --exec-opt native.cgroupdriver=cgroupfs >/mnt/dockerd.log 2>&1 &
+  until docker version >/dev/null 2>&1; do
+    kill -0 $! || { cat /mnt/dockerd.log; return 1; }
+    sleep 0.1
+  done
+  docker import "${stand_in[@]}" /mnt/stand-in.tar nginx:alpine
+}
+
+# Ctrl-C for `agent up`.
+stop_node() {
+  [ -z "$node" ] || { kill -INT -- "-$node"; wait "$node"; } 2>/dev/null
+  node=
+}
+
+# Each line is a command. The answer is a line with its exit code.
+while read -r request; do
+  eval "$request"
+  echo $?
+done

@@ -1,0 +1,111 @@
+/**
+ * An empty machine called m1, with a shell of root. It has namespaces for network, mounts and processes, so commands
+ * can use the default ports and folders, and nothing of it remains.
+ */
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { eventually } from "../support/eventually.ts";
+
+export interface MachineOptions {
+  /** Paths of programs, by their names on the machine. `agent` and `busybox` are needed. */
+  readonly programs: Readonly<Record<string, string>>;
+  /** The root file system of the stand-in for images, as a tar archive. */
+  readonly standIn: Uint8Array;
+}
+
+export interface Outcome {
+  readonly code: number;
+  /** Standard output and standard error together. */
+  readonly output: string;
+}
+
+const commandMsMax = 120_000;
+
+export class Machine {
+  readonly #folder = mkdtempSync(join(tmpdir(), "kubun-machine-"));
+  readonly #shell: Bun.Subprocess<"pipe", "pipe", "pipe">;
+  readonly #answers: AsyncIterator<Uint8Array, undefined>;
+  #commands = 0;
+
+  constructor({ programs, standIn }: MachineOptions) {
+    cpSync("examples", this.#path("home/examples"), { recursive: true });
+    cpSync("test/testdata/custom-resources", this.#path("home/test/testdata/custom-resources"), { recursive: true });
+    cpSync(join(import.meta.dir, "web.yaml"), this.#path("home/web.yaml"));
+    writeFileSync(this.#path("stand-in.tar"), standIn);
+    const namespaces = ["--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"];
+    const script = [
+      join(import.meta.dir, "machine.sh"),
+      this.#folder,
+      ...Object.entries(programs).map((pair) => pair.join("=")),
+    ];
+    this.#shell = Bun.spawn(["unshare", ...namespaces, "bash", ...script], {
+      ...{ stdin: "pipe", stdout: "pipe", stderr: "pipe" },
+      env: { PATH: process.env.PATH },
+    });
+    this.#answers = this.#shell.stdout[Symbol.asyncIterator]();
+  }
+
+  /** `name` is relative to the shell's first folder. */
+  async writeFile(name: string, text: string): Promise<void> {
+    await Bun.write(this.#path(`home/${name}`), text);
+  }
+
+  /** Variables and the current folder stay for the next command. */
+  async run(command: string): Promise<Outcome> {
+    const { line, readOutput } = this.#prepare(command);
+    return { code: await this.#ask(line), output: readOutput() };
+  }
+
+  /** Runs `agent up` as in a second terminal, until the node is ready or has failed. The former node gets Ctrl-C. */
+  async startNode(command: string): Promise<Outcome> {
+    await this.#ask("stop_node");
+    const { line, readOutput } = this.#prepare(command);
+    await this.#ask(`${line} & node=$!`);
+    const probe = async () => {
+      if (readOutput().includes("is ready")) return { code: 0 };
+      return (await this.#ask("kill -0 $node 2>/dev/null")) !== 0 && { code: 1 };
+    };
+    const { code } = await eventually(command, probe, commandMsMax, 50);
+    // The agent prints this line and the rest of its greeting at once.
+    return { code, output: readOutput() };
+  }
+
+  /** Control groups are not part of the namespaces, so `agent reset` has to remove them. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    try {
+      if (this.#shell.killed) return;
+      await this.#ask("stop_node");
+      await this.run("for file in {/var/lib,/srv,/tmp}/*/node.json; do agent reset --yes --data-dir ${file%/*}; done");
+    } finally {
+      await this.#shell.stdin.end();
+      await this.#shell.exited;
+      rmSync(this.#folder, { recursive: true, force: true, maxRetries: 10 });
+    }
+  }
+
+  #prepare(command: string): { readonly line: string; readonly readOutput: () => string } {
+    const name = `command-${++this.#commands}`;
+    writeFileSync(this.#path(name), `${command}\n`);
+    writeFileSync(this.#path(`${name}.out`), "");
+    return {
+      line: `source /mnt/${name} </dev/null >>/mnt/${name}.out 2>&1`,
+      readOutput: () => readFileSync(this.#path(`${name}.out`), "utf8"),
+    };
+  }
+
+  async #ask(line: string): Promise<number> {
+    const timer = setTimeout(() => this.#shell.kill("SIGKILL"), commandMsMax);
+    void this.#shell.stdin.write(`${line}\n`);
+    await this.#shell.stdin.flush();
+    const { value } = await this.#answers.next().finally(() => clearTimeout(timer));
+    if (value) return Number(Buffer.from(value).toString());
+    throw new Error(
+      `the shell has ended, or a command took over ${commandMsMax} ms: ${await this.#shell.stderr.text()}`,
+    );
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, name);
+  }
+}

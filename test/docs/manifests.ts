@@ -1,0 +1,34 @@
+/** The YAML blocks of a page as objects that an API server can check. */
+import type { Block } from "../../scripts/docs/blocks.ts";
+
+export interface Manifest {
+  readonly place: string;
+  readonly object: object;
+  /** A part of an object lacks required fields. Only the names and types of its own fields can be checked. */
+  readonly isPart: boolean;
+}
+
+/** Configuration files look like objects, but are not sent to the API. */
+const configurationGroups = /^(audit|[\w.-]+\.config)\.k8s\.io\//;
+
+/** `versions`: the `apiVersion` of each kind. */
+export function manifestsOf(
+  { place, language, marks, text }: Block,
+  versions: ReadonlyMap<string, string>,
+): readonly Manifest[] {
+  if (language !== "yaml") return [];
+  const documents = text.split(/^---\n/m).map((each) => Bun.YAML.parse(each) as { readonly apiVersion?: string });
+  const [kind, ...path] = marks.get("part-of")?.split(".") ?? [];
+  if (kind !== undefined) {
+    const nested = path.reduceRight<object>(nest, documents[0]!) as { readonly metadata?: object };
+    const object = { apiVersion: versions.get(kind), kind, ...nested, metadata: { name: "part", ...nested.metadata } };
+    return [{ place, object, isPart: true }];
+  }
+  return documents
+    .filter(({ apiVersion }) => apiVersion !== undefined && !configurationGroups.test(apiVersion))
+    .map((object) => ({ place, object, isPart: false }));
+}
+
+/** `containers[]` is a list with one item. */
+const nest = (inner: object, field: string): object =>
+  field.endsWith("[]") ? { [field.slice(0, -2)]: [inner] } : { [field]: inner };

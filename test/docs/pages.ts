@@ -1,0 +1,41 @@
+/** The pages whose blocks are tested, and what a block means for the tests. CONTRIBUTING.md has the rules. */
+import { readFileSync } from "node:fs";
+import { type Block, readBlocks } from "../../scripts/docs/blocks.ts";
+import { programsOf, readScript, readTranscript, type Step } from "../../scripts/docs/shell.ts";
+
+export interface TestedPage {
+  readonly file: string;
+  readonly markdown: string;
+  readonly blocks: readonly Block[];
+}
+
+export const pages: readonly TestedPage[] = ["README.md", ...new Bun.Glob("docs/*.md").scanSync()]
+  .sort()
+  .map((file) => {
+    const markdown = readFileSync(file, "utf8");
+    return { file, markdown, blocks: readBlocks(file, markdown) };
+  });
+
+export const hasCommands = ({ language }: Block): boolean => ["sh", "console", "setup"].includes(language);
+export const isRun = (block: Block): boolean => hasCommands(block) && !block.marks.has("not-run");
+
+/** The commands of a block, with the values of its mark `with` in the place of words such as NAME. */
+export function stepsOf({ language, marks, text }: Block): readonly Step[] {
+  const values = (marks.get("with") ?? "").split(" ").filter((pair) => pair !== "");
+  const filled = values
+    .map((pair) => pair.split("="))
+    .reduce(
+      (before, [word, value]) =>
+        before.replace(new RegExp(`(?<!\\w)${RegExp.escape(word!)}(?!\\w)`, "g"), () => value!),
+      text,
+    );
+  return language === "console" ? readTranscript(filled) : readScript(filled);
+}
+
+/** The programs of a command, without `sudo`, variables and folders: `sudo dist/agent up` → `[agent, up]`. */
+export function invocationsOf(command: string): readonly (readonly string[])[] {
+  return programsOf(command).flatMap((words) => {
+    const start = words.findIndex((word) => !/^(sudo|do|then|\w+=.*)$/.test(word));
+    return start < 0 ? [] : [[words[start]!.replace(/.*\//, ""), ...words.slice(start + 1)]];
+  });
+}

@@ -1,0 +1,72 @@
+import { expect, test } from "bun:test";
+import { decisionsFile, homeFile, readNavigation } from "../../scripts/docs/navigation.ts";
+import { renderPage } from "../../scripts/docs/page.ts";
+import { buildDocs } from "../../scripts/docs/site.ts";
+
+const { files } = await buildDocs();
+const textOf = (path: string) => Buffer.from(files.get(path) ?? "").toString();
+const pages = [...files.keys()].filter((path) => path.endsWith(".html"));
+const valuesOf = (path: string, attribute: string) =>
+  [...textOf(path).matchAll(new RegExp(`<[^>]* ${attribute}="([^"]*)"`, "g"))].map(([, value]) => value!);
+const anchors = new Map(pages.map((path) => [path, valuesOf(path, "id")]));
+
+/** `address` is on the page `from`. */
+function exists(address: string, from: string): boolean {
+  const { pathname, hash } = new URL(address, `https://node/docs/${from}`);
+  const path = pathname.replace(/^\/docs\//, "").replace(/(^|\/)$/, "$&index.html");
+  return files.has(path) && (hash === "" || anchors.get(path)!.includes(decodeURIComponent(hash.slice(1))));
+}
+
+test("every page is in the navigation, once", () => {
+  const listed = readNavigation().flatMap(({ entries }) => entries.map(({ file }) => file));
+  const expected = [...new Bun.Glob("docs/*.md").scanSync(), decisionsFile].filter((file) => file !== homeFile);
+  expect(listed.filter((file) => file.startsWith("docs/")).sort()).toEqual(expected.sort());
+});
+
+test("links, also those of the search, lead to pages and headings that exist", () => {
+  const isOwn = (address: string) => !/^(https?:|\/ui\/)/.test(address);
+  const broken = pages.flatMap((path) =>
+    valuesOf(path, "href")
+      .filter((address) => isOwn(address) && !exists(address, path))
+      .map((address) => `${path}: ${address}`),
+  );
+  expect(broken).toEqual([]);
+  const parts = JSON.parse(textOf(files.keys().find((path) => path.startsWith("assets/parts-"))!)) as {
+    address: string;
+  }[];
+  expect(parts.filter(({ address }) => !exists(address, ""))).toEqual([]);
+  expect([exists("/docs/ingress/#https", ""), exists("/docs/ingress/#nothing", ""), exists("nothing/", "")]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+test("pages load only files of the site", () => {
+  expect(
+    pages.flatMap((path) => valuesOf(path, "src").filter((address) => !address.startsWith("/docs/assets/"))),
+  ).toEqual([]);
+});
+
+test("every page has one title, anchors that differ, and a text for each picture", () => {
+  const hasOneTitle = (path: string) => textOf(path).split("<h1 ").length === 2;
+  const isUnique = (path: string) => new Set(anchors.get(path)).size === anchors.get(path)!.length;
+  const hasTexts = (path: string) => !/<img [^>]*alt="" loading/.test(textOf(path));
+  expect(pages.filter((path) => !hasOneTitle(path) || !isUnique(path) || !hasTexts(path))).toEqual([]);
+});
+
+test("a page shows code as text, and hides what only the tests need", () => {
+  const markdown =
+    '# A `b` & c\n\n<!-- setup\nsecret\n-->\n\n```console not-run="no reason"\n$ echo "<i>"\n<i>\n```\n\n## D\n\n## D\n';
+  const { title, html, parts } = renderPage(markdown, {
+    link: (address) => ({ address }),
+    picture: (light) => ({ light }),
+  });
+  expect(title).toBe("A b & c");
+  expect(html).not.toMatch(/secret|no reason|<i>/);
+  expect(parts.map(({ anchor, text }) => [anchor, text])).toEqual([
+    ["a-b--c", '$ echo "<i>" <i>'],
+    ["d", ""],
+    ["d-1", ""],
+  ]);
+});

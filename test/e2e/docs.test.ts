@@ -1,0 +1,110 @@
+/** Runs the commands of the documentation, and sends its manifests to an API server. CONTRIBUTING.md has the rules. */
+import { beforeAll, describe, expect, test } from "bun:test";
+import { cachedTool } from "../../scripts/tools.ts";
+import { Semaphore } from "../../src/lib/base/index.ts";
+import { Machine, type MachineOptions } from "../docs/machine.ts";
+import { manifestsOf } from "../docs/manifests.ts";
+import { hasCommands, invocationsOf, isRun, pages, stepsOf, type TestedPage } from "../docs/pages.ts";
+import { followPage } from "../docs/reader.ts";
+import { eventually } from "../support/eventually.ts";
+import { agentPath, kubectlPath, obstacle } from "./harness.ts";
+import { busyboxTar } from "./images.ts";
+
+const etcdctl = cachedTool("etcdctl");
+/** Programs that pages use and that a machine may lack. */
+const present: Readonly<Record<string, boolean>> = {
+  ...Object.fromEntries(["curl", "jq", "openssl", "docker"].map((name) => [name, Bun.which(name) !== null])),
+  etcdctl: etcdctl !== undefined,
+};
+const machines = new Semaphore(3);
+/** Includes the wait for a free machine. */
+const timeoutMs = 900_000;
+
+describe.skipIf(obstacle !== undefined)("the documentation", () => {
+  let options: MachineOptions;
+  beforeAll(async () => {
+    const programs = { agent: agentPath, kubectl: kubectlPath!, busybox: cachedTool("busybox")! };
+    const standIn = await busyboxTar({ "usr/share/nginx/html/index.html": "<title>Welcome to nginx!</title>\n" });
+    options = { programs: { ...programs, ...(etcdctl ? { etcdctl } : {}) }, standIn };
+    const shown = pages
+      .flatMap(({ blocks }) => blocks)
+      .filter((block) => hasCommands(block) && block.language !== "setup");
+    const run = shown.filter(isRun);
+    console.log(
+      `${run.length} of ${shown.length} command blocks are run, with ${run.flatMap(stepsOf).length} commands`,
+    );
+  });
+
+  for (const page of pages.filter(({ blocks }) => blocks.some(isRun))) {
+    const missing = missingProgram(page);
+    if (missing) console.log(`${page.file} skipped: ${missing} is not installed`);
+    test.concurrent.skipIf(missing !== undefined)(
+      `the commands of ${page.file} work`,
+      () => machines.run(() => followPage(page.blocks, options)),
+      timeoutMs,
+    );
+  }
+
+  test.concurrent("all manifests pass a strict dry run", () => machines.run(checkManifests), timeoutMs);
+
+  test.concurrent(
+    "a command that fails, and output that differs, are noticed",
+    () =>
+      machines.run(async () => {
+        const follow = (text: string) =>
+          followPage(
+            [{ place: "page.md:1", language: "console", marks: new Map([["new-machine", ""]]), text }],
+            options,
+          );
+        await follow("$ name=m1\n$ echo $name\nm1");
+        await expect(follow("$ agent nonsense | cat")).rejects.toThrow("page.md:1: agent nonsense");
+        await expect(follow("$ echo 0/1\n1/1")).rejects.toThrow("the page shows");
+      }),
+    timeoutMs,
+  );
+
+  async function checkManifests(): Promise<void> {
+    await using machine = new Machine(options);
+    expect(await machine.startNode("agent up --pod-cidr 10.42.0.0/16,fd00:42::/56")).toMatchObject({ code: 0 });
+    await machine.run("export KUBECONFIG=/var/lib/kubun/admin.kubeconfig");
+    // The kinds of Gateways and snapshots are custom resources, which the cluster adds just after its start.
+    await eventually(
+      "all kinds",
+      async () =>
+        (await machine.run("kubectl get gateways,httproutes,volumesnapshots,nodepools,addresspools")).code === 0,
+    );
+    const { output: table } = await machine.run("kubectl api-resources --no-headers");
+    const rows = table
+      .trim()
+      .split("\n")
+      .map((line) => line.split(/\s+/));
+    const versions = new Map(rows.map((row) => [row.at(-1)!, row.at(-3)!]));
+    const manifests = pages.flatMap(({ blocks }) => blocks.flatMap((block) => manifestsOf(block, versions)));
+    // Each file is named after its block, and kubectl puts that name into its errors.
+    for (const [index, { place, object, isPart }] of manifests.entries())
+      await machine.writeFile(
+        `${isPart ? "parts" : "whole"}/${place.replace(/\W/g, "-")}-${index}.json`,
+        JSON.stringify(object),
+      );
+    await machine.writeFile(
+      "parts/mistake.json",
+      JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec: { volume: [] } }),
+    );
+    await machine.run("kubectl create namespace team");
+    const dryRun = (folder: string) =>
+      machine.run(`kubectl create --dry-run=server --validate=strict -f ${folder} >/dev/null`);
+    expect(await dryRun("whole")).toMatchObject({ code: 0 });
+    const refused = (await dryRun("parts")).output
+      .split("\n")
+      .filter((line) => /^error|^Error from server \((?!Invalid|Forbidden)/.test(line));
+    expect(refused).toEqual([expect.stringMatching(/mistake\.json.*unknown field "spec\.volume"/)]);
+    console.log(`${manifests.length} manifests are checked`);
+  }
+});
+
+function missingProgram({ blocks }: TestedPage): string | undefined {
+  const commands = blocks.filter(isRun).flatMap(stepsOf);
+  return commands
+    .flatMap(({ command }) => invocationsOf(command).map(([name]) => name!))
+    .find((name) => present[name] === false);
+}
