@@ -7,20 +7,28 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { answerRequest } from "./answer.ts";
+import { Downloads } from "./downloads.ts";
 import type { Site, SiteIndex, StoredFile } from "./site.ts";
 
 /** Resolves with undefined if the site was not built. */
 export type ServeSite = (request: Request, url: URL) => Promise<Response | undefined>;
 
+const downloadsMax = 500;
+
 /** Reads the index at the first request. Bodies are never kept in memory. */
 export function openSite(folder: string): ServeSite {
   let index: SiteIndex | undefined;
+  const downloads = new Downloads(downloadsMax);
   return async ({ method, headers }, url) => {
     index ??= await readIndex(folder);
     if (index === undefined) return undefined;
     const { body, ...head } = answerRequest(index, { method, url, headers });
     if (body === undefined) return new Response(null, head);
-    return new Response("file" in body ? Bun.file(join(folder, body.file)) : body.text, head);
+    if ("text" in body) return new Response(body.text, head);
+    const file = Bun.file(join(folder, body.file));
+    const response = new Response(method === "HEAD" ? null : downloads.stream(file), head);
+    response.headers.set("content-length", String(file.size));
+    return response;
   };
 }
 
