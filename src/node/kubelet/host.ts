@@ -4,7 +4,7 @@
  */
 import type { FileSystemUsage, MachineUsage } from "./stats/machine-usage.ts";
 import type { StorageHost } from "./storage/storage-host.ts";
-import type { DiskSpace, DnsConfig } from "../runtime/index.ts";
+import type { DiskSpace, DnsConfig, HugePages } from "../runtime/index.ts";
 
 export interface KubeletHost {
   readonly storage: StorageHost;
@@ -32,8 +32,8 @@ export interface KubeletHost {
   removeTree(path: string): Promise<void>;
   /** What a tree takes on the disk. `pauseMs`: idle time after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
-  /** Idempotent. */
-  mountTmpfs(path: string, options: { readonly sizeBytes: number }): Promise<void>;
+  /** With `pageBytes`, a hugetlbfs. Idempotent. */
+  mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<void>;
   /**
    * Replaces the files of a volume atomically: `..data` is a symlink to a new directory, replaced by a rename, and each
    * file of the volume is a symlink through it. Does nothing if contents and modes are unchanged.
@@ -98,6 +98,8 @@ export interface Machine {
   readonly architecture: string;
   readonly cpus: number;
   readonly memoryBytes: number;
+  /** What is set aside, for each size that the kernel has. */
+  readonly hugePages: readonly HugePages[];
   /** Of the file system that holds the kubelet's directory. */
   readonly diskBytes: number;
   readonly pidsMax: number;

@@ -22,6 +22,7 @@ import { StorageWatch } from "./eviction/storage-watch.ts";
 import { defaultHardThresholds, type Threshold, thresholdsOf } from "./eviction/thresholds.ts";
 import type { ImagePolicy } from "./eviction/unused-images.ts";
 import type { KubeletHost, Machine } from "./host.ts";
+import { hugePageCapacity, withoutHugePages } from "./node/huge-pages.ts";
 import { NodeAgent } from "./node/node-agent.ts";
 import type { NodeFacts } from "./node/node-status.ts";
 import { createPluginCall, type PluginCall } from "./plugins/plugin-call.ts";
@@ -281,6 +282,7 @@ function createParts(options: KubeletOptions) {
   const volumePlugins = createStorage({
     ...{ world, client, host, events, references, plugins, call, nodeName, root, directory, podDirectory },
     node: (): Node | undefined => nodeAgent.node,
+    pods: () => pods.list(),
     onInUseChanged: (): void => void nodeAgent.refresh(),
   });
   const volumes = createVolumeManager({
@@ -335,7 +337,7 @@ function createParts(options: KubeletOptions) {
   const startContainer = createContainerStarter({
     ...{ world, runtime, host, events, images, volumes, devices, references, names, podDirectory, logs, features },
     services: () => services.list(),
-    nodeMemoryBytes: () => hostInfo?.machine.memoryBytes ?? 0,
+    machine: () => hostInfo!.machine,
     defaultSeccomp: (options.seccompDefault ?? true) ? "runtimeDefault" : "unconfined",
   });
   const podsApi = new PodsApi();
@@ -436,7 +438,7 @@ function createFacts(
   const { nodeName, addresses, runtime } = options;
   const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
   const { thresholds } = options.eviction ?? defaultEviction;
-  const allocatable = () => options.allocatable ?? allocatableOf(hostInfo().capacity, thresholds);
+  const allocatable = () => options.allocatable ?? withoutHugePages(allocatableOf(hostInfo().capacity, thresholds));
   return {
     facts: () => ({ nodeName, hostIps, allocatable: allocatable() }),
     nodeFacts: async (): Promise<NodeFacts> => ({
@@ -456,11 +458,15 @@ function createFacts(
   };
 }
 
-const capacityOf = ({ cpus, memoryBytes, diskBytes }: Machine, maxPods: number): Readonly<Record<string, string>> => ({
+const capacityOf = (
+  { cpus, memoryBytes, diskBytes, hugePages }: Machine,
+  maxPods: number,
+): Readonly<Record<string, string>> => ({
   cpu: String(cpus),
   memory: `${Math.floor(memoryBytes / 1024)}Ki`,
   "ephemeral-storage": `${Math.floor(diskBytes / 1024)}Ki`,
   pods: String(maxPods),
   "hugepages-1Gi": "0",
   "hugepages-2Mi": "0",
+  ...hugePageCapacity(hugePages),
 });

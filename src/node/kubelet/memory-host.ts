@@ -34,6 +34,7 @@ export const testMachine: Machine = {
   cpus: 4,
   memoryBytes: 8 * 2 ** 30,
   diskBytes: 100 * 2 ** 30,
+  hugePages: [],
   pidsMax: 32768,
 };
 

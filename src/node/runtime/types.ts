@@ -301,6 +301,20 @@ export interface ContainerResources extends CgroupResources {
   readonly oomScoreAdj: number;
   /** 0 = no limit. */
   readonly pidsLimit: number;
+  /** Pages of sizes that are not listed have no limit. */
+  readonly hugePages?: readonly HugePages[];
+}
+
+/** An amount of memory in pages of one size. */
+export interface HugePages {
+  readonly pageBytes: number;
+  readonly bytes: number;
+}
+
+/** As control groups and CRI name a size: `64KB`, `2MB`, `1GB`. */
+export function hugePageName(pageBytes: number): string {
+  const power = Math.min(3, Math.floor(Math.log2(pageBytes) / 10));
+  return `${pageBytes / 1024 ** power}${" KMG"[power]}B`;
 }
 
 export interface ContainerSecurity {

@@ -255,6 +255,21 @@ test("a mounted volume grows when its claim says so, and a refusal is written in
   });
 });
 
+test("a ReadWriteOncePod volume is mounted for one pod at a time, also over a restart of the kubelet", async () => {
+  await using s = await start();
+  const { t } = s;
+  await s.bind({ csi, accessModes: ["ReadWriteOncePod"] });
+  await t.createPod("old", user);
+  await t.untilPhase("old", "Running");
+  await t.createPod("new", user);
+  await s.pass(() => s.hasEvent("new", "already in use by another pod"));
+  await t.restart();
+  await t.world.advance(120_000);
+  expect([(await t.pod("new"))?.status?.phase, await s.hasEvent("old", "already in use")]).toEqual(["Pending", false]);
+  await s.remove("old");
+  await t.untilPhase("new", "Running");
+});
+
 test("a block volume cannot be mounted", async () => {
   await using s = await start();
   await s.bind({ csi, volumeMode: "Block" });

@@ -16,6 +16,8 @@ import { ContainerConfigError } from "./container-config-error.ts";
 import type { EnvironmentVariable } from "./environment.ts";
 import { Expander } from "./expansion.ts";
 import { containerHashAnnotation } from "../pod/plan.ts";
+import type { Machine } from "../host.ts";
+import { hugePageLimits } from "../node/huge-pages.ts";
 import {
   containerHash,
   describePod,
@@ -116,7 +118,7 @@ export interface ContainerConfigInput {
   readonly targetContainerId: string | undefined;
   /** What the devices of the container need, except their mounts, which `mounts` contains. */
   readonly injection: Omit<DeviceInjection, "mounts">;
-  readonly nodeMemoryBytes: number;
+  readonly machine: Pick<Machine, "memoryBytes" | "hugePages">;
   /** Of containers that name no profile. */
   readonly defaultSeccomp: ContainerSecurity["seccomp"];
 }
@@ -149,7 +151,12 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
       ...(input.round > 0 ? { [roundAnnotation]: String(input.round) } : {}),
       ...sizeAnnotations(pod, size),
     },
-    resources: { ...containerCgroupOf(size), oomScoreAdj: oomScoreAdj(input), pidsLimit: 0 },
+    resources: {
+      ...containerCgroupOf(size),
+      oomScoreAdj: oomScoreAdj(input),
+      pidsLimit: 0,
+      hugePages: hugePageLimits(pod, container, input.machine.hugePages),
+    },
     security: containerSecurity(pod, container, input),
     stdin: container.stdin ?? false,
     stdinOnce: container.stdinOnce ?? false,
@@ -164,12 +171,12 @@ const systemCriticalPriority = 2_000_000_000;
  * BestEffort containers are killed first, Guaranteed ones last. Burstable ones come between, the later the more memory
  * they request.
  */
-function oomScoreAdj({ pod, container, nodeMemoryBytes }: ContainerConfigInput): number {
+function oomScoreAdj({ pod, container, machine }: ContainerConfigInput): number {
   if ((specOf(pod).priority ?? 0) >= systemCriticalPriority) return -997;
   const qos = qosClassOf(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
-  const adjust = 1000 - Math.floor((1000 * protectedBytes(pod, container)) / Math.max(1, nodeMemoryBytes));
+  const adjust = 1000 - Math.floor((1000 * protectedBytes(pod, container)) / Math.max(1, machine.memoryBytes));
   return Math.min(999, Math.max(3, adjust));
 }
 

@@ -12,7 +12,7 @@ import {
 } from "../../runtime/index.ts";
 import type { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
-import type { KubeletHost } from "../host.ts";
+import type { KubeletHost, Machine } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHandler } from "../probes/handlers.ts";
@@ -42,7 +42,7 @@ export interface ContainerStarterOptions {
   readonly references: ReferenceCache;
   readonly services: () => Iterable<Service>;
   readonly names: ClusterNames;
-  readonly nodeMemoryBytes: () => number;
+  readonly machine: () => Machine;
   readonly defaultSeccomp: ContainerSecurity["seccomp"];
   readonly podDirectory: (podUid: string) => string;
   readonly logs: PodLogs;
@@ -159,12 +159,12 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const injection = { ...claimed, devices: [...claimed.devices, ...volumes.devicesOf(pod, container)] };
     const own = [...(await volumes.mountsOf(pod, container, env, features)), ...injection.mounts];
     const mounts = [...own, ...(await kubeletMounts(request, own))];
-    const nodeMemoryBytes = options.nodeMemoryBytes();
+    const machine = options.machine();
     const { defaultSeccomp } = options;
     const config = containerConfigOf({
       ...{ pod, container, attempt, round, image, env, mounts, imageMounts, injection },
       targetContainerId: targetOf(request),
-      ...{ nodeMemoryBytes, defaultSeccomp },
+      ...{ machine, defaultSeccomp },
     });
     if (leftover !== undefined) await runtime.removeContainer(leftover);
     return runtime.createContainer(sandboxId, config);

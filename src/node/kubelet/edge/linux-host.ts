@@ -1,6 +1,6 @@
 /** KubeletHost on Linux: files, mounts, facts about the machine, and connections of probes. */
 import { measureDiskUsage, mount, mountPointsBelow, unmountTree } from "../../../lib/linux/edge/index.ts";
-import { constants, watch } from "node:fs";
+import { constants, existsSync, watch } from "node:fs";
 import {
   chmod,
   chown,
@@ -99,10 +99,11 @@ export function createLinuxHost(options: {
       await rm(path, { recursive: true, force: true });
     },
     diskUsage: measureDiskUsage,
-    async mountTmpfs(path, { sizeBytes }) {
+    async mountTmpfs(path, { sizeBytes, pageBytes }) {
       if ((await mountPointsBelow(path)).length > 0) return;
-      const data = sizeBytes > 0 ? `mode=777,size=${sizeBytes}` : "mode=777";
-      mount({ source: "tmpfs", target: path, type: "tmpfs", data });
+      const data = ["mode=777", sizeBytes > 0 && `size=${sizeBytes}`, pageBytes && `pagesize=${pageBytes}`];
+      const type = pageBytes ? "hugetlbfs" : "tmpfs";
+      mount({ source: type, target: path, type, data: data.filter(Boolean).join() });
       await chmod(path, 0o777);
     },
     writeVolume: writeAtomicVolume,
@@ -269,7 +270,17 @@ async function readMachine(directory: string): Promise<Machine> {
     architecture: arch() === "x64" ? "amd64" : arch(),
     cpus: cpus().length,
     memoryBytes: kibibytes("MemTotal"),
+    hugePages: await readHugePages(),
     diskBytes: disk.blocks * disk.bsize,
     pidsMax: Number((await text("/proc/sys/kernel/pid_max")) || 32768),
   };
+}
+
+async function readHugePages(): Promise<Machine["hugePages"]> {
+  const folder = "/sys/kernel/mm/hugepages";
+  const poolOf = async (name: string) => {
+    const pageBytes = Number(/\d+/.exec(name)) * 1024;
+    return { pageBytes, bytes: pageBytes * Number(await readFile(`${folder}/${name}/nr_hugepages`, "utf8")) };
+  };
+  return existsSync(folder) ? Promise.all((await readdir(folder)).map(poolOf)) : [];
 }

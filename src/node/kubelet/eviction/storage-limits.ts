@@ -11,7 +11,7 @@ export function hasStorageLimit(pod: Pod): boolean {
   const { containers, initContainers = [], volumes = [] } = specOf(pod);
   return (
     [...containers, ...initContainers].some(({ resources }) => units(resources?.limits?.[resource]) > 0) ||
-    volumes.some(({ emptyDir }) => emptyDir?.medium !== "Memory" && units(emptyDir?.sizeLimit) > 0)
+    volumes.some(({ emptyDir }) => !emptyDir?.medium && units(emptyDir?.sizeLimit) > 0)
   );
 }
 
@@ -19,7 +19,7 @@ export function hasStorageLimit(pod: Pod): boolean {
 export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
   const { containers, volumes = [] } = specOf(pod);
   for (const { name = "", emptyDir } of volumes) {
-    const limit = emptyDir?.medium === "Memory" ? 0 : units(emptyDir?.sizeLimit);
+    const limit = emptyDir?.medium ? 0 : units(emptyDir?.sizeLimit);
     if (limit > 0 && (usage.volumes.get(name)?.bytes ?? 0) > limit) {
       return `Usage of EmptyDir volume "${name}" exceeds the limit "${canonicalQuantity(emptyDir!.sizeLimit!)}". `;
     }

@@ -19,6 +19,8 @@ export interface PodStorageOptions {
   readonly events: KubeletEvents;
   readonly references: ReferenceCache;
   readonly plugins: readonly VolumePlugin[];
+  /** All pods of the node. */
+  readonly pods: () => Iterable<Pod>;
 }
 
 export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: Volume): boolean =>
@@ -42,6 +44,8 @@ export class PodStorage {
   readonly #options: PodStorageOptions;
   /** By uid of the pod and name of the volume. */
   readonly #pods = new Map<string, Map<string, Entry>>();
+  /** By name of a `ReadWriteOncePod` volume: the uid of the pod that has it. */
+  readonly #holders = new Map<string, string>();
 
   constructor(options: PodStorageOptions) {
     this.#options = options;
@@ -55,6 +59,7 @@ export class PodStorage {
     let entry = entries.get(volume.name!);
     if (!entry) {
       const persistent = await this.#persistentOf(pod, volume);
+      if (persistent?.spec?.accessModes?.includes("ReadWriteOncePod")) this.#hold(pod, persistent);
       const ready = await this.#callPlugin({ ...request, persistent });
       const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
       if (fsGroup !== undefined && ready.takesGroup && !ready.readOnly) {
@@ -77,6 +82,25 @@ export class PodStorage {
     const results = await Promise.allSettled(this.#options.plugins.map(async (each) => each.tearDown?.(podUid)));
     const failed = results.find((each) => each.status === "rejected");
     if (failed) throw failed.reason;
+    for (const [name, holder] of this.#holders) if (holder === podUid) this.#holders.delete(name);
+  }
+
+  /** The scheduler keeps such pods apart, but a pod can name its node itself. Throws if another pod has the volume. */
+  #hold(pod: Pod, { metadata, spec }: PersistentVolume): void {
+    const { namespace, name } = spec!.claimRef!;
+    // After a restart of the kubelet, only the statuses tell which pod has it.
+    const isRunningWithIt = (other: Pod) =>
+      other.metadata.namespace === namespace &&
+      specOf(other).volumes?.some((volume) => claimNameOf(other, volume) === name) &&
+      [other.status?.initContainerStatuses, other.status?.containerStatuses]
+        .flat()
+        .some((each) => each?.state?.running);
+    const running = [pod, ...this.#options.pods()].find(isRunningWithIt);
+    const holder = this.#holders.get(metadata.name!) ?? (running ?? pod).metadata.uid!;
+    if (holder !== pod.metadata.uid) {
+      throw new Error("volume uses the ReadWriteOncePod access mode and is already in use by another pod");
+    }
+    this.#holders.set(metadata.name!, holder);
   }
 
   /** What the claims of the pod use. Never rejects. */

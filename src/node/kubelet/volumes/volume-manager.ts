@@ -6,6 +6,7 @@ import type { DeviceMapping, Mount, RuntimeVersion } from "../../runtime/index.t
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
+import { pageBytesOf } from "../node/huge-pages.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
@@ -65,6 +66,9 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       const { medium, sizeLimit } = volume.emptyDir;
       await host.makeDirectory(path, 0o777);
       if (medium === "Memory") await host.mountTmpfs(path, { sizeBytes: tmpfsBytes(pod, sizeLimit) });
+      if (medium?.startsWith("HugePages")) {
+        await host.mountTmpfs(path, { sizeBytes: units(sizeLimit), pageBytes: pageBytesOf(pod, medium) });
+      }
       return setGroup(pod, path);
     }
     if (isContentVolume(volume)) {
@@ -105,7 +109,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     },
     emptyDirsOnDisk: (pod) =>
       (specOf(pod).volumes ?? [])
-        .filter(({ emptyDir }) => emptyDir && emptyDir.medium !== "Memory")
+        .filter(({ emptyDir }) => emptyDir && !emptyDir.medium)
         .map((volume) => ({ name: volume.name!, path: directoryOf(pod, volume) })),
     directoryOf: (pod, name) =>
       directoryOf(

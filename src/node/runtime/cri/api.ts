@@ -44,12 +44,15 @@ const ImageSpec = message({ image: string(1), userSpecifiedImage: string(18) });
 const SandboxMetadata = message({ name: string(1), uid: string(2), namespace: string(3), attempt: int(4) });
 const ContainerMetadata = message({ name: string(1), attempt: int(2) });
 
+const HugepageLimit = message({ pageSize: string(1), limit: int(2) });
+
 const Resources = message({
   cpuPeriod: int(1),
   cpuQuota: int(2),
   cpuShares: int(3),
   memoryLimitInBytes: int(4),
   oomScoreAdj: int(5),
+  hugepageLimits: list(8, () => HugepageLimit),
   unified: map(9),
   memorySwapLimitInBytes: int(10),
 });

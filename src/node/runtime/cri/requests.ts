@@ -1,5 +1,11 @@
 /** Translates the configurations of sandboxes and containers to CRI. Pure. */
-import type { CgroupResources, ContainerConfig, SandboxConfig } from "../types.ts";
+import {
+  type CgroupResources,
+  type ContainerConfig,
+  type ContainerResources,
+  hugePageName,
+  type SandboxConfig,
+} from "../types.ts";
 import {
   type CriContainerConfig,
   entriesOf,
@@ -100,12 +106,16 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
 }
 
 /** `noQuota`: 0 in a new container. In an update that would keep the quota, and -1 lifts it. */
-export function resourcesOf(resources: CgroupResources, noQuota: 0 | -1): Resources {
-  const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes } = resources;
+export function resourcesOf(
+  resources: CgroupResources & Pick<ContainerResources, "hugePages">,
+  noQuota: 0 | -1,
+): Resources {
+  const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes, hugePages } = resources;
   return {
     ...{ cpuShares, cpuPeriod: cpuPeriodUs, cpuQuota: cpuQuotaUs || noQuota },
     // The second limit is of memory plus swap.
     ...{ memoryLimitInBytes: memoryLimitBytes, memorySwapLimitInBytes: memoryLimitBytes },
+    hugepageLimits: hugePages?.map(({ pageBytes, bytes }) => ({ pageSize: hugePageName(pageBytes), limit: bytes })),
   };
 }
 

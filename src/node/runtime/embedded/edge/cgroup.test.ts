@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
-import { cpuWeight, updatePodCgroup } from "./cgroup.ts";
+import { cpuWeight, updatePodCgroup, v2Settings } from "./cgroup.ts";
 
 test("with control groups v2, a pod gets its limits, and the groups above it their weights", () => {
   const root = mkdtempSync(join(tmpdir(), "kubun-cgroup-"));
@@ -22,4 +22,17 @@ test("with control groups v2, a pod gets its limits, and the groups above it the
   } finally {
     rmSync(root, { recursive: true });
   }
+});
+
+test("version 2: huge pages are limited when they are reserved, not only when they are touched", () => {
+  const none = { cpuShares: 0, cpuQuotaUs: 0, cpuPeriodUs: 0, memoryLimitBytes: 0, oomScoreAdj: 0, pidsLimit: 0 };
+  const hugePages = [
+    { pageBytes: 2 ** 21, bytes: 2 ** 23 },
+    { pageBytes: 2 ** 30, bytes: 0 },
+  ];
+  const settings = v2Settings({ ...none, hugePages }).filter(({ controller }) => controller === "hugetlb");
+  expect(settings.map(({ file, value }) => `${file} ${value}`)).toEqual([
+    ...["hugetlb.2MB.max 8388608", "hugetlb.2MB.rsvd.max 8388608"],
+    ...["hugetlb.1GB.max 0", "hugetlb.1GB.rsvd.max 0"],
+  ]);
 });

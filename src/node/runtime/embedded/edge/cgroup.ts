@@ -7,7 +7,7 @@
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { type CgroupResources, type ContainerResources, RuntimeError } from "../../types.ts";
+import { type CgroupResources, type ContainerResources, hugePageName, RuntimeError } from "../../types.ts";
 import { kill } from "../../../../lib/linux/edge/index.ts";
 import { signals } from "../../../../lib/linux/index.ts";
 
@@ -19,7 +19,7 @@ export interface CgroupLayout {
 
 /** v1 controllers that a container joins; those that are not mounted are left out. */
 const v1Controllers = ["cpu", "cpuacct", "memory", "pids", "devices"];
-const v2Controllers = ["cpu", "memory", "pids", "io"];
+const v2Controllers = ["cpu", "memory", "pids", "io", "hugetlb"];
 
 export function detectCgroups(mountInfo = readFileSync("/proc/self/mountinfo", "utf8")): CgroupLayout | undefined {
   const v1: Record<string, string> = {};
@@ -188,11 +188,20 @@ export function v2Settings(resources: ContainerResources): readonly CgroupSettin
   }
   // The kernel kills all processes of the group together, so that no container is left with some of its processes.
   settings.push({ controller: "memory", file: "memory.oom.group", value: "1", optional: true });
-  return [...settings, ...pidsSettings(resources.pidsLimit)];
+  return [...settings, ...pidsSettings(resources.pidsLimit), ...hugePageSettings(resources)];
 }
 
 const pidsSettings = (limit: number): readonly CgroupSetting[] =>
   limit > 0 ? [{ controller: "pids", file: "pids.max", value: String(limit), optional: true }] : [];
+
+/** With a limit of reservations, `mmap` fails. With only the other limit, a program would get SIGBUS later. */
+const hugePageSettings = ({ hugePages = [] }: ContainerResources): readonly CgroupSetting[] =>
+  hugePages.flatMap(({ pageBytes, bytes }) =>
+    ["max", "rsvd.max"].map((each) => ({
+      ...{ controller: "hugetlb", file: `hugetlb.${hugePageName(pageBytes)}.${each}` },
+      ...{ value: String(bytes), optional: true },
+    })),
+  );
 
 /** KEP-2254: shares [2, 262144] onto weight [1, 10000]. */
 export function cpuWeight(shares: number): number {

@@ -1,0 +1,44 @@
+/** Huge pages that the machine has set aside: as resources of the node, and as limits of containers. Pure. */
+import { formatQuantity, quantityFromValue } from "../../../api/index.ts";
+import type { Container, Pod } from "../../../api/types/core.v1.ts";
+import type { HugePages } from "../../runtime/index.ts";
+import { containersOf, specOf, units } from "../pod/pod-spec.ts";
+
+const prefix = "hugepages-";
+const format = (bytes: number): string => formatQuantity(quantityFromValue(bytes, "BinarySI"));
+
+/** `{ "hugepages-2Mi": "1Gi" }` */
+export const hugePageCapacity = (pools: readonly HugePages[]): Readonly<Record<string, string>> =>
+  Object.fromEntries(pools.map(({ pageBytes, bytes }) => [prefix + format(pageBytes), format(bytes)]));
+
+/** Huge pages are part of the machine's memory, but no other memory can lie in them. */
+export function withoutHugePages(resources: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  const taken = Object.keys(resources).reduce(
+    (sum, name) => sum + (name.startsWith(prefix) ? units(resources[name]) : 0),
+    0,
+  );
+  return taken === 0 ? resources : { ...resources, memory: format(Math.max(0, units(resources["memory"]) - taken)) };
+}
+
+/** A container without a limit has that of its pod, or else gets no pages. */
+export function hugePageLimits(pod: Pod, container: Container, pools: readonly HugePages[]): readonly HugePages[] {
+  const limits = { ...specOf(pod).resources?.limits, ...container.resources?.limits };
+  return pools
+    .filter(({ bytes }) => bytes > 0)
+    .map(({ pageBytes }) => ({ pageBytes, bytes: units(limits[prefix + format(pageBytes)]) }));
+}
+
+/** For an emptyDir with the medium `HugePages` or `HugePages-<size>`. Throws unless the pod has asked for such pages. */
+export function pageBytesOf(pod: Pod, medium: string): number {
+  const all = [specOf(pod), ...containersOf(pod).map(({ container }) => container)];
+  const names = all.flatMap(({ resources }) => Object.keys(resources?.limits ?? {}));
+  const sizes = new Set(
+    names.filter((name) => name.startsWith(prefix)).map((name) => units(name.slice(prefix.length))),
+  );
+  const named = medium.slice("HugePages-".length);
+  if (named === "" && sizes.size > 1)
+    throw new Error("the pod has huge pages of several sizes: use the medium HugePages-<size>");
+  const pageBytes = named === "" ? [...sizes][0] : units(named);
+  if (pageBytes !== undefined && sizes.has(pageBytes)) return pageBytes;
+  throw new Error(`the medium ${medium} needs a limit of ${prefix}${named || "<size>"} in a container of the pod`);
+}
