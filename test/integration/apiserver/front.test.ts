@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
+import { createGunzip } from "node:zlib";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import type { KubeletTarget, Listener, Tunnel } from "../../../src/apiserver/index.ts";
@@ -164,6 +165,16 @@ describe("connections", () => {
       await api.call("DELETE", `${configMaps}/late`);
     },
   );
+
+  test("a compressed watch over HTTP/2 is valid gzip from its first byte", async () => {
+    const { certificate: cert, key } = pki.admin;
+    const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca: pki.ca.certificate, cert, key });
+    const path = "/api/v1/namespaces?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
+    const stream = session.request({ ":path": path, "accept-encoding": "gzip" });
+    const [text] = (await once(stream.pipe(createGunzip()), "data")) as [Buffer];
+    expect(text.toString()).toStartWith('{"type":"ADDED"');
+    session.destroy();
+  });
 
   test("a closed connection ends its watch", async () => {
     const gauge = async () =>

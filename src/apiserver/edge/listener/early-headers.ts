@@ -12,7 +12,8 @@ interface EarlyByte {
 
 function earlyByteOf(headers: Headers): EarlyByte | undefined {
   const type = headers.get("content-type") ?? "";
-  if (headers.has("content-length")) return undefined;
+  // A compressed stream begins at once, with the header of gzip.
+  if (headers.has("content-length") || headers.has("content-encoding")) return undefined;
   if (type.endsWith(";stream=watch")) return { byte: 0, isPartOfStream: true };
   return type.startsWith("application/json") ? { byte: 0x20, isPartOfStream: false } : undefined;
 }
