@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import { createGunzip } from "node:zlib";
+import { constants, createGunzip } from "node:zlib";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import type { KubeletTarget, Listener, Tunnel } from "../../../src/apiserver/index.ts";
@@ -171,7 +171,8 @@ describe("connections", () => {
     const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca: pki.ca.certificate, cert, key });
     const path = "/api/v1/namespaces?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
     const stream = session.request({ ":path": path, "accept-encoding": "gzip" });
-    const [text] = (await once(stream.pipe(createGunzip()), "data")) as [Buffer];
+    const gunzip = createGunzip({ finishFlush: constants.Z_SYNC_FLUSH });
+    const [text] = (await once(stream.pipe(gunzip), "data")) as [Buffer];
     expect(text.toString()).toStartWith('{"type":"ADDED"');
     session.destroy();
   });
