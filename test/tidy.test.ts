@@ -8,6 +8,7 @@ import { posix } from "node:path";
 const layers: Record<string, readonly string[]> = {
   "lib/base": [],
   "lib/pack": [],
+  "lib/tar": [],
   "lib/sites": [],
   "lib/acme": ["lib/base"],
   "lib/http": ["lib/base"],
@@ -44,7 +45,7 @@ const layers: Record<string, readonly string[]> = {
   "control/autoscaler": ["control/scheduler", "api/client", "api", "lib/netlink", "lib/base"],
 
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
-  "node/runtime": ["node/network", "lib/grpc", "lib/spdy", "lib/linux", "lib/netlink", "lib/base"],
+  "node/runtime": ["node/network", "lib/tar", "lib/grpc", "lib/spdy", "lib/linux", "lib/netlink", "lib/base"],
   "node/images": ["node/runtime", "api/client", "api", "lib/base"],
   "node/kubelet": [
     "lib/spdy",
@@ -92,6 +93,8 @@ const layers: Record<string, readonly string[]> = {
     "api",
     "store/backup",
     "lib/linux",
+    "lib/spdy",
+    "lib/tar",
     "lib/base",
   ],
 };

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSy
 import { dirname, join } from "node:path";
 import { run } from "../../scripts/run.ts";
 import { kill, unmountTree } from "../../src/lib/linux/edge/index.ts";
-import { fileEntry, writeTar } from "../../src/node/runtime/images/tar-writer.ts";
+import { fileEntry, writeTar } from "../../src/lib/tar/index.ts";
 import { eventually } from "./eventually.ts";
 import { testFolder } from "./test-folder.ts";
 

@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { RuntimeError } from "../../types.ts";
 import { type ParsedManifest, parseManifest } from "../manifest.ts";
-import { applyExtensions, blockBytes, cString, paddedSize, parseHeader, parsePax } from "../tar-header.ts";
+import { applyExtensions, blockBytes, cString, paddedSize, parseHeader, parsePax } from "../../../../lib/tar/index.ts";
 
 export interface ArchivedImage {
   readonly names: readonly string[];

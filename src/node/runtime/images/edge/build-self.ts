@@ -3,7 +3,7 @@ import { closeSync, existsSync, fstatSync, openSync, readSync, realpathSync, sta
 import { basename, dirname, join } from "node:path";
 import { RuntimeError } from "../../types.ts";
 import { readElfDependencies } from "../elf.ts";
-import { fileEntry, type NewEntry, writeTar } from "../tar-writer.ts";
+import { fileEntry, type NewEntry, writeTar } from "../../../../lib/tar/index.ts";
 
 /** Where the dynamic linkers of common distributions look. */
 const libraryDirectories = [

@@ -26,16 +26,7 @@ import {
 import { posix } from "node:path";
 import { deviceNumber, makeNode, setExtendedAttribute } from "../../../../lib/linux/edge/index.ts";
 import { S_IFBLK, S_IFCHR, S_IFIFO } from "../../../../lib/linux/index.ts";
-import {
-  applyExtensions,
-  blockBytes,
-  cString,
-  type EntryType,
-  paddedSize,
-  parseHeader,
-  parsePax,
-  type TarEntry,
-} from "../tar-header.ts";
+import { readTar, type TarEntry } from "../../../../lib/tar/index.ts";
 
 export interface UntarResult {
   readonly entries: number;
@@ -44,46 +35,19 @@ export interface UntarResult {
 
 const whiteoutPrefix = ".wh.";
 const opaqueMarker = ".wh..wh..opq";
-const extensionBytesMax = 1024 * 1024;
 
 /** `root` is an absolute path without a trailing slash; empty for `/`. */
 export async function untar(source: AsyncIterable<Uint8Array>, root: string): Promise<UntarResult> {
-  const reader = new ByteReader(source);
   const layer = new LayerWriter(root);
-  let pax = new Map<string, Uint8Array>();
-  let paxGlobal: ReadonlyMap<string, Uint8Array> = new Map();
-  let gnuName: string | undefined;
-  let gnuLink: string | undefined;
   let entries = 0;
   let bytes = 0;
-  for (;;) {
-    const block = await reader.take(blockBytes);
-    if (!block) break;
-    const header = parseHeader(block);
-    if (!header) continue;
-    if (isExtension(header.type)) {
-      if (header.size > extensionBytesMax) throw new RangeError("tar: extension record too large");
-      const content = await reader.need(paddedSize(header.size));
-      const record = content.slice(0, header.size);
-      if (header.type === "pax") pax = new Map([...pax, ...parsePax(record)]);
-      else if (header.type === "paxGlobal") paxGlobal = parsePax(record);
-      else if (header.type === "gnuName") gnuName = cString(record);
-      else gnuLink = cString(record);
-      continue;
-    }
-    const entry = applyExtensions(header, { pax: new Map([...paxGlobal, ...pax]), gnuName, gnuLink });
-    pax = new Map();
-    gnuName = gnuLink = undefined;
+  for await (const { entry, content } of readTar(source)) {
     entries++;
     if (entry.type === "file") bytes += entry.size;
-    await layer.add(entry, reader);
+    await layer.add(entry, content);
   }
   layer.finish();
   return { entries, bytes };
-}
-
-function isExtension(type: EntryType): boolean {
-  return type === "pax" || type === "paxGlobal" || type === "gnuName" || type === "gnuLink";
 }
 
 class LayerWriter {
@@ -96,15 +60,14 @@ class LayerWriter {
     this.#root = root;
   }
 
-  async add(entry: TarEntry, reader: ByteReader): Promise<void> {
+  async add(entry: TarEntry, content: AsyncIterable<Uint8Array>): Promise<void> {
     const path = this.#resolve(entry.name);
-    const size = entry.type === "file" || entry.type === "other" ? entry.size : 0;
     const name = posix.basename(path);
     if (path === this.#root && entry.type !== "directory") throw new RangeError("tar: the root is not a directory");
     if (path !== this.#root) this.#makeParents(path);
     if (name.startsWith(whiteoutPrefix)) {
       this.#whiteOut(path, name);
-      return reader.skip(paddedSize(size));
+      return;
     }
     switch (entry.type) {
       case "directory":
@@ -136,10 +99,10 @@ class LayerWriter {
         break;
       }
       case "file":
-        await this.#writeFile(path, entry, reader);
+        await this.#writeFile(path, entry, content);
         break;
       default:
-        return reader.skip(paddedSize(size));
+        return;
     }
     setAttributes(path, entry);
   }
@@ -185,15 +148,12 @@ class LayerWriter {
     makeNode(target, S_IFCHR, 0);
   }
 
-  async #writeFile(path: string, entry: TarEntry, reader: ByteReader): Promise<void> {
+  async #writeFile(path: string, entry: TarEntry, content: AsyncIterable<Uint8Array>): Promise<void> {
     const fd = createFile(path);
     try {
-      for (let left = entry.size; left > 0;) {
-        const chunk = await reader.some(left);
+      for await (const chunk of content) {
         for (let offset = 0; offset < chunk.byteLength;) offset += writeSync(fd, chunk, offset);
-        left -= chunk.byteLength;
       }
-      await reader.skip(paddedSize(entry.size) - entry.size);
       fchownSync(fd, entry.uid, entry.gid);
       fchmodSync(fd, entry.mode);
       futimesSync(fd, entry.mtime, entry.mtime);
@@ -225,54 +185,3 @@ function remove(path: string): void {
 }
 
 /** Reads exact numbers of bytes from a stream of chunks. */
-class ByteReader {
-  readonly #source: AsyncIterator<Uint8Array>;
-  #chunk: Uint8Array = new Uint8Array(0);
-
-  constructor(source: AsyncIterable<Uint8Array>) {
-    this.#source = source[Symbol.asyncIterator]();
-  }
-
-  /** Undefined at the end; throws when it comes in the middle. */
-  async take(length: number): Promise<Uint8Array | undefined> {
-    if (length === 0) return new Uint8Array(0);
-    if (this.#chunk.byteLength === 0 && !(await this.#fill())) return undefined;
-    return this.need(length);
-  }
-
-  async need(length: number): Promise<Uint8Array> {
-    if (this.#chunk.byteLength >= length) return this.#cut(length);
-    const whole = new Uint8Array(length);
-    for (let offset = 0; offset < length;) {
-      const part = await this.some(length - offset);
-      whole.set(part, offset);
-      offset += part.byteLength;
-    }
-    return whole;
-  }
-
-  /** At least one byte, at most `length`. */
-  async some(length: number): Promise<Uint8Array> {
-    if (this.#chunk.byteLength === 0 && !(await this.#fill())) throw new RangeError("tar: unexpected end");
-    return this.#cut(Math.min(length, this.#chunk.byteLength));
-  }
-
-  async skip(length: number): Promise<void> {
-    for (let left = length; left > 0;) left -= (await this.some(left)).byteLength;
-  }
-
-  async #fill(): Promise<boolean> {
-    while (this.#chunk.byteLength === 0) {
-      const { done, value } = await this.#source.next();
-      if (done) return false;
-      this.#chunk = value;
-    }
-    return true;
-  }
-
-  #cut(length: number): Uint8Array {
-    const cut = this.#chunk.subarray(0, length);
-    this.#chunk = this.#chunk.subarray(length);
-    return cut;
-  }
-}

@@ -62,10 +62,8 @@ export function parseHeader(block: Uint8Array): TarHeader | undefined {
   const prefix = isUstar && block[345] !== 0 && text(257, 8) !== "ustar  " ? `${text(345, 155)}/` : "";
   const flag = String.fromCharCode(block[156]!);
   const name = prefix + text(0, 100);
-  const type = types[flag] ?? "other";
   return {
-    // Before ustar a directory was a file whose name ends in a slash.
-    type: type === "file" && name.endsWith("/") ? "directory" : type,
+    type: types[flag] ?? "other",
     name,
     linkName: text(157, 100),
     size: number(124, 12),
@@ -119,9 +117,12 @@ export function applyExtensions(header: TarHeader, extensions: Extensions): TarE
   const attributes = [...pax]
     .filter(([key]) => key.startsWith(attributePrefix))
     .map(([key, value]) => [key.slice(attributePrefix.length), value] as const);
+  const name = text("path") ?? extensions.gnuName ?? header.name;
   return {
     ...header,
-    name: text("path") ?? extensions.gnuName ?? header.name,
+    // Before ustar a directory was a file whose name ends in a slash. The header can hold a long name that was cut there.
+    type: header.type === "file" && name.endsWith("/") ? "directory" : header.type,
+    name,
     linkName: text("linkpath") ?? extensions.gnuLink ?? header.linkName,
     size: number("size", header.size),
     uid: number("uid", header.uid),

@@ -1,0 +1,114 @@
+/** Reads a tar archive as a stream. Names are as the archive has them: the caller decides which it trusts. */
+import {
+  applyExtensions,
+  blockBytes,
+  cString,
+  type EntryType,
+  paddedSize,
+  parseHeader,
+  parsePax,
+  type TarEntry,
+} from "./header.ts";
+
+export interface ReadEntry {
+  readonly entry: TarEntry;
+  /** Can be read until the next entry is requested. The unread rest is skipped. */
+  readonly content: AsyncIterable<Uint8Array>;
+}
+
+const extensionBytesMax = 1024 * 1024;
+
+/** Throws RangeError for a damaged archive. Reads `source` to its end. */
+export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable<ReadEntry> {
+  const reader = new ByteReader(source);
+  let pax = new Map<string, Uint8Array>();
+  let paxGlobal: ReadonlyMap<string, Uint8Array> = new Map();
+  let gnuName: string | undefined;
+  let gnuLink: string | undefined;
+  for (;;) {
+    const block = await reader.take(blockBytes);
+    if (!block) break;
+    const header = parseHeader(block);
+    if (!header) continue;
+    if (isExtension(header.type)) {
+      if (header.size > extensionBytesMax) throw new RangeError("tar: extension record too large");
+      const content = await reader.need(paddedSize(header.size));
+      const record = content.slice(0, header.size);
+      if (header.type === "pax") pax = new Map([...pax, ...parsePax(record)]);
+      else if (header.type === "paxGlobal") paxGlobal = parsePax(record);
+      else if (header.type === "gnuName") gnuName = cString(record);
+      else gnuLink = cString(record);
+      continue;
+    }
+    const entry = applyExtensions(header, { pax: new Map([...paxGlobal, ...pax]), gnuName, gnuLink });
+    pax = new Map();
+    gnuName = gnuLink = undefined;
+    const size = entry.type === "file" || entry.type === "other" ? entry.size : 0;
+    let left = size;
+    const content = async function* () {
+      while (left > 0) {
+        const chunk = await reader.some(left);
+        left -= chunk.byteLength;
+        yield chunk;
+      }
+    };
+    yield { entry, content: content() };
+    await reader.skip(left + paddedSize(size) - size);
+  }
+}
+
+function isExtension(type: EntryType): boolean {
+  return type === "pax" || type === "paxGlobal" || type === "gnuName" || type === "gnuLink";
+}
+
+class ByteReader {
+  readonly #source: AsyncIterator<Uint8Array>;
+  #chunk: Uint8Array = new Uint8Array(0);
+
+  constructor(source: AsyncIterable<Uint8Array>) {
+    this.#source = source[Symbol.asyncIterator]();
+  }
+
+  /** Undefined at the end; throws when it comes in the middle. */
+  async take(length: number): Promise<Uint8Array | undefined> {
+    if (length === 0) return new Uint8Array(0);
+    if (this.#chunk.byteLength === 0 && !(await this.#fill())) return undefined;
+    return this.need(length);
+  }
+
+  async need(length: number): Promise<Uint8Array> {
+    if (this.#chunk.byteLength >= length) return this.#cut(length);
+    const whole = new Uint8Array(length);
+    for (let offset = 0; offset < length;) {
+      const part = await this.some(length - offset);
+      whole.set(part, offset);
+      offset += part.byteLength;
+    }
+    return whole;
+  }
+
+  /** At least one byte, at most `length`. */
+  async some(length: number): Promise<Uint8Array> {
+    if (this.#chunk.byteLength === 0 && !(await this.#fill())) throw new RangeError("tar: unexpected end");
+    return this.#cut(Math.min(length, this.#chunk.byteLength));
+  }
+
+  async skip(length: number): Promise<void> {
+    for (let left = length; left > 0;) left -= (await this.some(left)).byteLength;
+  }
+
+  async #fill(): Promise<boolean> {
+    while (this.#chunk.byteLength === 0) {
+      const { done, value } = await this.#source.next();
+      if (done) return false;
+      this.#chunk = value;
+    }
+    return true;
+  }
+
+  #cut(length: number): Uint8Array {
+    const cut = this.#chunk.subarray(0, length);
+    this.#chunk = this.#chunk.subarray(length);
+    return cut;
+  }
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { fileEntry, readTar, writeTar } from "./index.ts";
+
+test("names of any length and contents of any size come back, also if a content is not read", async () => {
+  const name = fc.stringMatching(/^[a-zé한 ]{1,60}(\/[a-zé한]{1,120}){0,8}$/u);
+  const file = fc.record({ name, content: fc.uint8Array({ maxLength: 1100, size: "max" }), isRead: fc.boolean() });
+  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), async (files) => {
+    const found: unknown[] = [];
+    for await (const { entry, content } of readTar(
+      writeTar(files.map((each) => fileEntry(each.name, 0o644, each.content))),
+    )) {
+      const { isRead } = files[found.length]!;
+      found.push([entry.name, isRead && Buffer.concat(await Array.fromAsync(content))]);
+    }
+    expect(found).toEqual(files.map((each) => [each.name, each.isRead && Buffer.from(each.content)]));
+  });
+  await fc.assert(roundTrip);
+});
+
+test("the program tar reads long names and long links", async () => {
+  const [name, target] = ["n".repeat(300), "t".repeat(200)];
+  const archive = Buffer.concat(await Array.fromAsync(writeTar([{ type: "symlink", name, target, mode: 0o777 }])));
+  expect(Bun.spawnSync(["tar", "-tvf", "-"], { stdin: archive }).stdout.toString()).toEndWith(
+    ` ${name} -> ${target}\n`,
+  );
+});
+
+test("a long name with a slash as its hundredth byte is a file", async () => {
+  const archive = Buffer.concat(
+    await Array.fromAsync(writeTar([fileEntry(`${"a".repeat(99)}/b`, 0o644, Buffer.from("x"))])),
+  );
+  // GNU tar leaves the slash in the header. The header is the third block, and its checksum is octal.
+  const header = archive.subarray(1024, 1536);
+  header.write("/", 99);
+  header.write((Number.parseInt(header.toString("latin1", 148, 154), 8) + 0x2f).toString(8).padStart(6, "0"), 148);
+  const entries = await Array.fromAsync(readTar(new Blob([archive]).stream()));
+  expect(entries.map(({ entry }) => entry.type)).toEqual(["file"]);
+});

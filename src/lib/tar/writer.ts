@@ -1,0 +1,86 @@
+/** Writes tar archives (ustar and pax). All entries belong to root and have the time 0, so equal files give equal bytes. Pure. */
+import { blockBytes, paddedSize } from "./header.ts";
+
+export type NewEntry = { readonly name: string; readonly mode: number } & (
+  | { readonly type: "directory" }
+  | { readonly type: "symlink"; readonly target: string }
+  | { readonly type: "file"; readonly size: number; readonly read: () => AsyncIterable<Uint8Array> | Uint8Array[] }
+);
+
+export const fileEntry = (name: string, mode: number, content: Uint8Array): NewEntry => ({
+  ...{ type: "file", name, mode, size: content.byteLength, read: () => [content] },
+});
+
+export async function* writeTar(entries: Iterable<NewEntry>): AsyncIterable<Uint8Array> {
+  for (const entry of entries) {
+    yield* headersOf(entry);
+    if (entry.type !== "file") continue;
+    yield* entry.read();
+    yield new Uint8Array(paddedSize(entry.size) - entry.size);
+  }
+  yield new Uint8Array(2 * blockBytes);
+}
+
+const typeFlags = { file: "0", symlink: "2", directory: "5" } as const;
+
+/** Eleven octal digits. */
+const sizeMax = 8 ** 11 - 1;
+const encode = (text: string) => new TextEncoder().encode(text);
+
+function* headersOf(entry: NewEntry): Iterable<Uint8Array> {
+  const { name, mode } = entry;
+  const size = entry.type === "file" ? entry.size : 0;
+  const target = entry.type === "symlink" ? entry.target : "";
+  const records = encode(
+    (encode(name).length > 100 ? paxRecord("path", name) : "") +
+      (encode(target).length > 100 ? paxRecord("linkpath", target) : "") +
+      (size > sizeMax ? paxRecord("size", String(size)) : ""),
+  );
+  if (records.length > 0) {
+    yield headerOf({ flag: "x", name: "PaxHeader", mode: 0o644, size: records.length, target: "" });
+    yield records;
+    yield new Uint8Array(paddedSize(records.length) - records.length);
+  }
+  yield headerOf({ flag: typeFlags[entry.type], name, mode, size: size > sizeMax ? 0 : size, target });
+}
+
+/** The length at the start counts its own digits. */
+function paxRecord(key: string, value: string): string {
+  const rest = ` ${key}=${value}\n`;
+  const bytes = encode(rest).length;
+  return `${bytes + String(bytes + String(bytes).length).length}${rest}`;
+}
+
+interface Fields {
+  readonly flag: string;
+  readonly name: string;
+  readonly mode: number;
+  readonly size: number;
+  readonly target: string;
+}
+
+/** Cuts texts that are too long. */
+function headerOf(entry: Fields): Uint8Array {
+  const header = new Uint8Array(blockBytes);
+  const put = (offset: number, length: number, text: string) =>
+    new TextEncoder().encodeInto(text, header.subarray(offset, offset + length));
+  const putNumber = (offset: number, digits: number, value: number) =>
+    put(offset, digits, value.toString(8).padStart(digits, "0"));
+  put(0, 100, entry.name);
+  // Some readers take a name that was cut behind a slash for a directory.
+  for (let last = header.subarray(0, 100).findLastIndex(Boolean); entry.flag === "0" && header[last] === 0x2f;)
+    header[last--] = 0;
+  putNumber(100, 7, entry.mode);
+  putNumber(108, 7, 0);
+  putNumber(116, 7, 0);
+  putNumber(124, 11, entry.size);
+  putNumber(136, 11, 0);
+  put(156, 1, entry.flag);
+  put(157, 100, entry.target);
+  put(257, 8, "ustar\x0000");
+  // The checksum counts its own field as spaces.
+  put(148, 8, " ".repeat(8));
+  const checksum = header.reduce((sum, byte) => sum + byte, 0);
+  put(148, 7, `${checksum.toString(8).padStart(6, "0")}\0`);
+  return header;
+}
