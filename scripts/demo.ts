@@ -327,7 +327,12 @@ The cluster is still running (process ${cluster.process.pid}). Go on with:
   kubectl logs deployment/web
   curl ${cluster.url}
 
-and end it with:
+Run an image of your own, at https://shop.localhost:${cluster.httpsPort}/:
+
+  docker save shop:1 | dist/agent image load -
+  dist/agent deploy shop --image shop:1 --port 8080
+
+End the cluster with:
 
   kill ${cluster.process.pid} && dist/agent reset --data-dir ${cluster.dataDirectory}
 

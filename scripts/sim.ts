@@ -1,6 +1,7 @@
 /** Deterministic simulation: `npm run sim -- --seed 7`, `npm run sim -- --seeds 500`; see src/lab/sim/README.md. */
 import { parseArgs } from "node:util";
-import { runSimulations } from "../src/lab/sim/index.ts";
+import { simulate } from "../src/cli/commands/sim.ts";
+import { processIo } from "../src/cli/terminal/io.ts";
 
 const { values } = parseArgs({
   options: {
@@ -22,16 +23,12 @@ if (wrong !== undefined) {
   console.error(`--${wrong[0]} wants a number`);
   process.exit(2);
 }
-const abort = new AbortController();
-process.once("SIGINT", () => abort.abort());
-const isGood = await runSimulations(
+process.exitCode = await simulate(
+  processIo(),
   { ...flags, ...Object.fromEntries(numbers) },
   {
     self: [process.execPath, import.meta.path],
     command: "npm run sim --",
     commit: Bun.spawnSync(["git", "rev-parse", "--short=12", "HEAD"]).stdout.toString().trim() || "unknown",
-    out: (text) => void process.stdout.write(text),
-    signal: abort.signal,
   },
 );
-process.exitCode = isGood ? 0 : 1;

@@ -1,4 +1,5 @@
 /** All commands with their flags, in the order of `agent --help`. The code behind a command is loaded when it runs. */
+import { changeCommands } from "./program/changes.ts";
 import { clusterCommands } from "./program/cluster.ts";
 import { AgentCommand, type ReportExit } from "./program/command.ts";
 import { helpLayout } from "./program/help.ts";
@@ -38,6 +39,7 @@ const groups: readonly (readonly [heading: string, definitions: readonly Define[
   ["This node:", nodeCommands],
   ["The cluster:", clusterCommands],
   ["Objects:", objectCommands],
+  ["Small changes:", changeCommands],
   ["Looking inside:", inspectionCommands],
   ["Other:", toolCommands],
 ];

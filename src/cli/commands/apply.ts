@@ -25,7 +25,7 @@ export interface ApplyOptions extends ConnectionOptions {
 
 const definitions = "customresourcedefinitions";
 const servedWithinMs = 10_000;
-const lastApplied = "kubectl.kubernetes.io/last-applied-configuration";
+export const lastApplied = "kubectl.kubernetes.io/last-applied-configuration";
 
 /** Continues after an object that fails. All errors are reported at the end. */
 export async function apply(io: Io, options: ApplyOptions): Promise<void> {

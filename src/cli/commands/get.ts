@@ -1,6 +1,6 @@
 /** `agent get`: prints the tables that the server makes, or objects as data. */
 import { createWatchDecoder, type DiscoveredResource } from "../../api/client/index.ts";
-import { isReason, type KubeObject } from "../../api/index.ts";
+import { formatAge, isReason, keyOf, type KubeObject } from "../../api/index.ts";
 import type { Table, TableRow } from "../../api/types/meta.v1.ts";
 import { compareFields, type FieldPath, parseFieldPath, readField } from "../arguments/field-path.ts";
 import { fetchObjects, parseTargets, type Selection, type Target, targetPath } from "../arguments/targets.ts";
@@ -17,6 +17,7 @@ import {
 } from "../output/format.ts";
 import { TablePrinter } from "../output/table.ts";
 import type { Io } from "../terminal/io.ts";
+import { LiveView } from "../terminal/live-view.ts";
 
 export interface GetOptions extends ConnectionOptions, Selection, ObjectOptions {
   readonly output?: OutputFormat;
@@ -187,19 +188,65 @@ async function watchTarget(io: Io, session: Session, target: Target, options: Ge
   const selection: Selection = name === undefined ? options : { ...options, fieldSelector: `metadata.name=${name}` };
   const { output = "table" } = options;
   const watched = { ...options, ...selection };
-  if (output === "table" || output === "wide") await watchTable(io, session, { resource }, watched);
-  else await watchObjects(io, session, resource, watched);
+  if (output !== "table" && output !== "wide") await watchObjects(io, session, resource, watched);
+  else if (io.screen && !options.watchOnly && !options.outputWatchEvents)
+    await watchLive(io, session, { resource }, watched);
+  else await watchTable(io, session, { resource }, watched);
 }
 
-/** Prints the rows that the server sends. When the server ends a watch, another one continues at the last version. */
+const frameMs = 250;
+
+/** Keeps one table up to date on a terminal: each object has one row, and ages go on. */
+async function watchLive(io: Io, session: Session, target: Target, options: GetOptions): Promise<void> {
+  const sortBy = options.sortBy === undefined ? undefined : parseFieldPath(options.sortBy);
+  const table = await fetchTable(session, target, { ...options, sortBy });
+  const objectOf = (row: TableRow) => row.object as unknown as KubeObject;
+  const rows = new Map(table.rows.map((row) => [keyOf(objectOf(row)), row]));
+  const ageColumn = table.columnDefinitions.findIndex(({ name }) => name === "Age");
+  const withAge = (row: TableRow) =>
+    ageColumn < 0
+      ? row
+      : { ...row, cells: row.cells.with(ageColumn, formatAge(objectOf(row).metadata.creationTimestamp, Date.now())) };
+  const view = new LiveView(io.out);
+  const draw = () => {
+    const size = io.screen!();
+    const all = sorted(
+      [...rows.keys()].sort().map((key) => rows.get(key)!),
+      sortBy,
+      objectOf,
+    );
+    const text = new Columns(table, target.resource, options).format(all.slice(0, size.rows).map(withAge));
+    view.draw(text.split("\n").slice(0, -1), size, Math.max(0, all.length - size.rows));
+  };
+  draw();
+  const timer = setInterval(draw, frameMs);
+  try {
+    for await (const { type, rows: changed } of changedRows(io, session, target, table, options)) {
+      for (const row of changed) {
+        if (type === "DELETED") rows.delete(keyOf(objectOf(row)));
+        else rows.set(keyOf(objectOf(row)), row);
+      }
+    }
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+/** Prints a row for each change. */
 async function watchTable(io: Io, session: Session, target: Target, options: GetOptions): Promise<void> {
   const table = await fetchTable(session, target, { ...options, sortBy: undefined });
   const columns = new Columns(table, target.resource, options);
   if (!options.watchOnly && table.rows.length > 0) io.out(columns.format(table.rows, "ADDED"));
+  for await (const { type, rows } of changedRows(io, session, target, table, options))
+    io.out(columns.format(rows, type));
+}
 
+/** The changes after `table`. When the server ends a watch, another one continues at the last version. */
+async function* changedRows(io: Io, session: Session, target: Target, table: Table, options: GetOptions) {
+  const parameters = { watch: "true", allowWatchBookmarks: "true", ...(options.sortBy && { includeObject: "Object" }) };
   let resourceVersion = table.metadata.resourceVersion ?? "";
   while (!io.signal.aborted) {
-    const path = targetPath(session, target, options, { watch: "true", allowWatchBookmarks: "true", resourceVersion });
+    const path = targetPath(session, target, options, { ...parameters, resourceVersion });
     const response = await session.client.raw(path, { headers: { Accept: tableMediaType } });
     const decoder = createWatchDecoder();
     for await (const chunk of response.body ?? []) {
@@ -207,7 +254,7 @@ async function watchTable(io: Io, session: Session, target: Target, options: Get
         if (type === "ERROR") throw new UsageError((object as { message?: string }).message ?? "the watch failed");
         const { rows = [] } = object as unknown as Partial<Table>;
         resourceVersion = versionOf(object, rows) ?? resourceVersion;
-        if (type !== "BOOKMARK" && rows.length > 0) io.out(columns.format(rows, type));
+        if (type !== "BOOKMARK" && rows.length > 0) yield { type, rows };
       }
     }
   }

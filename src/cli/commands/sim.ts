@@ -1,8 +1,9 @@
 /** `agent sim run`: the deterministic simulation of src/lab/sim. */
 import { gitCommit } from "../../app/index.ts";
-import { runSimulations } from "../../lab/sim/index.ts";
+import { type RunEnvironment, runSimulations, type SimulationRun } from "../../lab/sim/index.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
 
 export interface SimOptions {
   readonly seed?: string;
@@ -19,15 +20,30 @@ export async function runSim(io: Io, options: SimOptions): Promise<number> {
   const numbers = Object.entries({ seed, from, seeds, seconds, jobs }).flatMap(([name, text]) =>
     text === undefined ? [] : [[name, parseWholeNumber(`--${name}`, text)] as const],
   );
-  const hasPassed = await runSimulations(
-    { ...flags, ...Object.fromEntries(numbers) },
-    {
-      self: [process.execPath, "sim", "run"],
-      command: "agent sim run",
-      commit: gitCommit,
-      out: io.out,
-      signal: io.signal,
-    },
-  );
+  const program = { self: [process.execPath, "sim", "run"], command: "agent sim run", commit: gitCommit };
+  return simulate(io, { ...flags, ...Object.fromEntries(numbers) }, program);
+}
+
+/** Without a terminal, as in CI, progress is a line after this time. */
+const reportMs = 10_000;
+
+/** Also for `npm run sim`. Resolves with the exit code. */
+export async function simulate(
+  io: Io,
+  run: SimulationRun,
+  program: Pick<RunEnvironment, "self" | "command" | "commit">,
+): Promise<number> {
+  // Workers share the terminal with their parent, and one seed prints its trace.
+  const interactive = io.interactive && !run.worker && run.seed === undefined;
+  let reportedMs = performance.now();
+  const hasPassed = await withProgress({ ...io, interactive }, "simulating", ({ out, update }) => {
+    const onProgress = (done: number, seeds: number) => {
+      update(`${done} of ${seeds} seeds`);
+      if (interactive || performance.now() - reportedMs < reportMs) return;
+      reportedMs = performance.now();
+      io.error(`${done} of ${seeds} seeds\n`);
+    };
+    return runSimulations(run, { ...program, out, onProgress, signal: io.signal });
+  });
   return hasPassed ? 0 : 1;
 }

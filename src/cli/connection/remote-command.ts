@@ -1,39 +1,61 @@
 /** The protocol v5.channel.k8s.io over a WebSocket: the first byte of each message is the channel. */
 import { ApiError } from "../../api/index.ts";
+import type { Pod } from "../../api/types/core.v1.ts";
 import type { Status } from "../../api/types/meta.v1.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { enterRawMode } from "../terminal/raw-mode.ts";
 import { explainFailure, explainRefusal } from "./connection-errors.ts";
 import type { Session } from "./session.ts";
-import { openWebSocket, UpgradeRefused } from "./websocket.ts";
+import { openWebSocket, UpgradeRefused, type WebSocketConnection } from "./websocket.ts";
 
 const channel = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const;
 const frameBytesMax = 32 * 1024;
 
-interface ExecOptions {
+export interface StreamRequest {
+  readonly container: string;
+  readonly command?: readonly string[];
   readonly stdin: boolean;
+  readonly tty: boolean;
+}
+
+export function podStreamPath({ metadata }: Pod, verb: "exec" | "attach", request: StreamRequest): string {
+  const { container, command = [], stdin, tty } = request;
+  const query = new URLSearchParams({ container, stdout: "true" });
+  if (!tty) query.set("stderr", "true");
+  if (stdin) query.set("stdin", "true");
+  if (tty) query.set("tty", "true");
+  for (const word of command) query.append("command", word);
+  return `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}/${verb}?${query}`;
+}
+
+export function openStream(io: Io, session: Session, path: string, protocol: string): Promise<WebSocketConnection> {
+  const url = session.server.replace(/\/+$/, "") + path;
+  return openWebSocket({ url, protocol, credentials: session.credentials, signal: io.signal }).catch(
+    (error: unknown) => {
+      throw explainUpgrade(error, session);
+    },
+  );
+}
+
+interface ExecOptions {
+  readonly input: AsyncIterable<Uint8Array> | undefined;
   readonly tty: boolean;
 }
 
 /** Resolves with the exit code of the remote process. */
 export async function runRemoteCommand(io: Io, session: Session, path: string, options: ExecOptions): Promise<number> {
-  const connection = await openWebSocket({
-    url: session.server.replace(/\/+$/, "") + path,
-    protocol: "v5.channel.k8s.io",
-    credentials: session.credentials,
-    signal: io.signal,
-  }).catch((error: unknown) => {
-    throw explainUpgrade(error, session);
-  });
+  const connection = await openStream(io, session, path, "v5.channel.k8s.io");
   const send = (id: number, bytes: Uint8Array) => connection.send(concat(id, bytes));
   const resize = (columns: number, rows: number) =>
     void send(channel.resize, new TextEncoder().encode(JSON.stringify({ Width: columns, Height: rows })));
   const restore = options.tty ? useRawTerminal(resize) : () => undefined;
   try {
-    // If standard input cannot be read, the session ends.
-    if (options.stdin) void sendInput(Bun.stdin.stream(), send).catch(() => connection.close());
-    return await receive(io, connection.messages);
+    const received = receive(io, connection.messages);
+    // The command can end before its input does. An input that cannot be read ends the session.
+    return await (options.input
+      ? Promise.race([received, sendInput(options.input, send).then(() => received)])
+      : received);
   } finally {
     restore();
     connection.close();
@@ -59,7 +81,7 @@ function parseStatus(text: string): Status | undefined {
 
 /** Closes the standard input of the remote command when `input` ends. */
 async function sendInput(
-  input: ReadableStream<Uint8Array>,
+  input: AsyncIterable<Uint8Array>,
   send: (id: number, bytes: Uint8Array) => Promise<void>,
 ): Promise<void> {
   for await (const chunk of input) {

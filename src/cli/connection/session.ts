@@ -49,7 +49,8 @@ export async function openSession(io: Io, options: ConnectionOptions): Promise<S
   const endpoint = { server, kubeconfig, credentials };
   const transport: Transport = async (request) => {
     const signal = AbortSignal.any([request.signal, io.signal]);
-    const response = await loaded.transport(new Request(request, { signal })).catch((error: unknown) => {
+    const send = () => loaded.transport(new Request(request, { signal }));
+    const response = await withProgress(io, `waiting for ${server}`, send).catch((error: unknown) => {
       throw signal.aborted ? error : explainFailure(error, endpoint);
     });
     if (response.status === 401 || (response.status === 403 && (await isAnonymous(response)))) {

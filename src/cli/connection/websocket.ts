@@ -48,6 +48,7 @@ export async function openWebSocket(options: WebSocketOptions): Promise<WebSocke
   const socket = await connect(url, options);
   const end = () => socket.destroy();
   options.signal.addEventListener("abort", end, { once: true });
+  socket.once("close", () => options.signal.removeEventListener("abort", end));
   const key = randomBytes(16).toString("base64");
   socket.write(requestHead(url, options, key));
   const reader = new ByteReader(socket);

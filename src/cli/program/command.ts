@@ -49,6 +49,11 @@ export class AgentCommand extends Command {
     );
   }
 
+  dryRuns(): this {
+    const text = "none, client or server: check only, change nothing (without a value: server)";
+    return this.choice("--dry-run [mode]", text, ["none", "client", "server"], "server");
+  }
+
   /** Adds an option that accepts only these words. */
   choice(flags: string, description: string, words: readonly string[], preset?: string): this {
     const option = this.createOption(flags, description).argParser(oneOf(flags, words));

@@ -3,7 +3,18 @@ import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
 
 /** In the order of `agent --help`. */
-export const inspectionCommands = [defineLogs, defineExec, defineEvents, defineTop, defineHistory, definePlan];
+export const inspectionCommands = [
+  defineLogs,
+  defineExec,
+  defineAttach,
+  defineDebug,
+  defineCopy,
+  definePortForward,
+  defineEvents,
+  defineTop,
+  defineHistory,
+  definePlan,
+];
 
 function defineLogs(program: AgentCommand, io: Io): void {
   program
@@ -41,6 +52,83 @@ function defineExec(program: AgentCommand, io: Io): void {
     )
     .showHelpAfterError("Put -- before the command: agent exec web-1 -- ls -l")
     .runs(async (words, options) => (await import("../commands/exec.ts")).exec(io, words, options));
+}
+
+function defineAttach(program: AgentCommand, io: Io): void {
+  program
+    .define("attach <pod>", "connect to the program of a container")
+    .option("-c, --container <name>", "container (default: the first)")
+    .option("-i, --stdin", "pass standard input to the program")
+    .option("-t, --tty", "use a terminal")
+    .option("-q, --quiet", "print only the output of the program")
+    .connected()
+    .examples("agent attach web-1", "agent attach -it web-1 -c debugger")
+    .runs(async (words, options) => (await import("../commands/exec.ts")).attach(io, words, options));
+}
+
+function defineDebug(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "debug <pod> [command...]",
+      "start tools in a pod or on a node",
+      "Start a container with tools in a running pod, in a copy of a pod, or on a node, whose files are at /host.",
+    )
+    .usage("[flags] POD|node/NAME [-- COMMAND [ARGUMENT...]]")
+    .option("--image <name>", "image with the tools")
+    .choice("--image-pull-policy <policy>", "Always, IfNotPresent or Never", ["Always", "IfNotPresent", "Never"])
+    .option("-c, --container <name>", "name of the new container, or the container of the copy that changes")
+    .option("--target <container>", "share the processes of this container")
+    .option("-i, --stdin", "pass standard input to the container")
+    .option("-t, --tty", "use a terminal")
+    .option("--attach", "wait for the container and connect to it (default with -i)")
+    .option("--no-attach", "return at once")
+    .repeatable("--env <name=value>", "environment variable; repeatable")
+    .option("--arguments-only", "keep the entry point of the image")
+    .choice("--profile <name>", "general (default), baseline, restricted, netadmin or sysadmin", [
+      ...["general", "baseline", "restricted", "netadmin", "sysadmin"],
+    ])
+    .option("--copy-to <name>", "create a copy of the pod, without labels and probes")
+    .repeatable("--set-image <container=image>", "another image for a container of the copy; * for all")
+    .option("--same-node", "run the copy on the node of the pod")
+    .option("--share-processes", "the containers of the copy see each other's processes (default)")
+    .option("--no-share-processes", "they do not")
+    .option("-q, --quiet", "print only the output of the container")
+    .connected()
+    .examples(
+      "agent debug -it web-1 --image busybox --target web",
+      "agent debug -it web-1 --copy-to web-copy -c web -- sh",
+      "agent debug -it node/n1 --image busybox",
+    )
+    .runs(async (words, options) => (await import("../commands/debug.ts")).debug(io, words, options));
+}
+
+function defineCopy(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "cp <source> <destination>",
+      "copy files to and from a container",
+      "Copy a file or folder. One side is [NAMESPACE/]POD:PATH, whose image must have tar. A destination that is a " +
+        "folder receives the source; FOLDER/. copies only the contents. Links in a container are not copied.",
+    )
+    .option("-c, --container <name>", "container (default: the first)")
+    .option("--no-preserve", "files in the container do not get the local permissions")
+    .connected()
+    .examples("agent cp web-1:/var/log/app logs", "agent cp site/. shop/web-1:/srv/www")
+    .runs(async (words, options) => (await import("../commands/cp.ts")).copy(io, words, options));
+}
+
+function definePortForward(program: AgentCommand, io: Io): void {
+  program
+    .define("port-forward <pod> [ports...]", "lead local ports to a pod, until interrupted")
+    .usage("[flags] POD|TYPE/NAME [LOCAL:]REMOTE...")
+    .option("--address <list>", "local addresses, with commas (default: localhost)")
+    .connected()
+    .examples(
+      "agent port-forward web-1 8080",
+      "agent port-forward svc/web 8080:80",
+      "agent port-forward deploy/web :http",
+    )
+    .runs(async (words, options) => (await import("../commands/port-forward.ts")).portForward(io, words, options));
 }
 
 function defineEvents(program: AgentCommand, io: Io): void {

@@ -14,9 +14,6 @@ export const objectCommands = [
   defineWait,
 ];
 
-const dryRuns = ["none", "client", "server"];
-const dryRunText = "none, client or server: check only, change nothing (without a value: server)";
-
 function defineDeploy(program: AgentCommand, io: Io): void {
   program
     .define(
@@ -38,7 +35,12 @@ function defineDeploy(program: AgentCommand, io: Io): void {
     .option("-m, --memory <size>", "memory of each pod, such as 512Mi")
     .option("--timeout <duration>", "wait no longer than (default: 5m)")
     .option("--no-wait", "return before the pods run")
-    .choice("--dry-run [mode]", "none, client or server: change nothing; with -o, print the objects", dryRuns, "client")
+    .choice(
+      "--dry-run [mode]",
+      "none, client or server: change nothing; with -o, print the objects",
+      ["none", "client", "server"],
+      "client",
+    )
     .outputs("yaml", "json")
     .connected()
     .examples(
@@ -55,7 +57,7 @@ function defineApply(program: AgentCommand, io: Io): void {
     .define("apply", "create or update objects from files")
     .repeatable("-f, --filename <file>", "file, folder, URL, or - for standard input; repeatable")
     .option("-R, --recursive", "also files in subfolders")
-    .choice("--dry-run [mode]", dryRunText, dryRuns, "server")
+    .dryRuns()
     .option("--server-side", "the server merges the change and detects conflicts of ownership")
     .option("--force-conflicts", "with --server-side: take over fields that other managers own")
     .option("--field-manager <name>", "name of the field manager")
@@ -72,7 +74,7 @@ function defineGet(program: AgentCommand, io: Io): void {
     .option("-A, --all-namespaces", "of all namespaces")
     .option("-l, --selector <selector>", "label selector: app=web, 'tier in (a,b)'")
     .option("--field-selector <selector>", "field selector: status.phase=Running")
-    .option("-w, --watch", "print changes until interrupted")
+    .option("-w, --watch", "print changes until interrupted; on a terminal, keep the table up to date")
     .option("--watch-only", "print changes only")
     .option("--output-watch-events", "with the type of each change")
     .option("--at <moment>", "the state at an earlier moment: a revision, a time, or an age (10m)")
@@ -117,7 +119,7 @@ function defineDelete(program: AgentCommand, io: Io): void {
       "foreground",
       "orphan",
     ])
-    .choice("--dry-run [mode]", dryRunText, dryRuns, "server")
+    .dryRuns()
     .option("--grace-period <seconds>", "time for a graceful end (default: that of the object)")
     .option("--now", "one second for a graceful end")
     .option("--force", "no graceful end")

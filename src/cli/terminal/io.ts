@@ -6,6 +6,8 @@ export interface Io {
   readonly write: (bytes: Uint8Array, to?: "stdout" | "stderr") => Promise<void>;
   /** Standard error is a terminal, so progress can be shown there. */
   readonly interactive: boolean;
+  /** Present if standard output is a terminal that can move its cursor. */
+  readonly screen?: () => ScreenSize;
   /** Standard input and standard error are terminals, so questions can be asked. */
   readonly canAsk: boolean;
   /** Resolves with one line of input, without the line end. */
@@ -15,6 +17,11 @@ export interface Io {
   readonly detach: () => void;
   /** Aborts at the first Ctrl-C. The second one ends the process. */
   readonly signal: AbortSignal;
+}
+
+export interface ScreenSize {
+  readonly rows: number;
+  readonly columns: number;
 }
 
 /** The exit code that shells report for a program that SIGPIPE ended. */
@@ -35,6 +42,7 @@ export function processIo(): Io {
     error: (text) => void process.stderr.write(text),
     write: (bytes, to = "stdout") => writeFully(process[to], bytes),
     interactive: process.stderr.isTTY === true,
+    ...(process.stdout.isTTY && process.env["TERM"] !== "dumb" && { screen }),
     canAsk: process.stdin.isTTY === true && process.stderr.isTTY === true,
     ask,
     detach: () => void (detached = true),
@@ -42,6 +50,8 @@ export function processIo(): Io {
     signal: abort.signal,
   };
 }
+
+const screen = (): ScreenSize => ({ rows: process.stdout.rows || 24, columns: process.stdout.columns || 80 });
 
 const draining = new WeakMap<NodeJS.WriteStream, Promise<void>>();
 

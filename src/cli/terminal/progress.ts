@@ -12,11 +12,17 @@ export interface Progress {
   readonly update: (text: string) => void;
   /** Prints to standard output after removing the line. */
   readonly out: (text: string) => void;
+  /** Likewise to standard error. */
+  readonly error: (text: string) => void;
 }
 
-/** Shows `text` while `work` runs, if standard error is a terminal. */
+/** The `error` functions of the terminals that have a line. */
+const busy = new WeakSet<Io["error"]>();
+
+/** Shows `text` while `work` runs, if standard error is a terminal. Work inside of other work has no line of its own. */
 export async function withProgress<T>(io: Io, text: string, work: (progress: Progress) => Promise<T>): Promise<T> {
-  if (!io.interactive) return work({ update: () => undefined, out: io.out });
+  if (!io.interactive || busy.has(io.error)) return work({ update: () => undefined, out: io.out, error: io.error });
+  busy.add(io.error);
   const startedAt = performance.now();
   let shown = false;
   let frame = 0;
@@ -39,8 +45,13 @@ export async function withProgress<T>(io: Io, text: string, work: (progress: Pro
         clear();
         io.out(output);
       },
+      error: (output) => {
+        clear();
+        io.error(output);
+      },
     });
   } finally {
+    busy.delete(io.error);
     clearInterval(timer);
     clear();
   }

@@ -26,6 +26,8 @@ export interface RunEnvironment {
   readonly command: string;
   readonly commit: string;
   readonly out: (text: string) => void;
+  /** Called after each of many seeds. */
+  readonly onProgress?: (done: number, seeds: number) => void;
   readonly signal: AbortSignal;
 }
 
@@ -94,6 +96,7 @@ async function runMany(run: SimulationRun, environment: RunEnvironment): Promise
   }));
   const onResult = (result: SeedResult): void => {
     note(totals, result);
+    environment.onProgress?.(totals.good + totals.failed.length, seeds);
     if ("error" in result) {
       out(`seed ${result.seed} FAILS at ${commit}: ${result.error}\n  replay: ${command} --seed ${result.seed}\n`);
     }

@@ -1,0 +1,109 @@
+/** What `label`, `annotate`, `taint`, `cordon` and `patch` share: choose objects, patch each one, and report it. */
+import { objectPath, type PatchType } from "../../api/client/index.ts";
+import { applyPatch, isReason, type KubeObject, typeOfKind } from "../../api/index.ts";
+import { readManifests } from "../arguments/manifests.ts";
+import { type ChosenObject, chooseObjects, type Selection, shortName } from "../arguments/targets.ts";
+import type { ConnectionOptions, Session } from "../connection/session.ts";
+import { throwCollected, UsageError } from "../errors.ts";
+import { type DryRun, dryRunNote, formatObject, isDataFormat } from "../output/format.ts";
+import type { Io } from "../terminal/io.ts";
+
+export interface ChangeOptions extends ConnectionOptions, Selection {
+  readonly filename?: readonly string[];
+  readonly dryRun?: DryRun;
+  readonly output?: "json" | "yaml" | "name";
+  readonly fieldManager?: string;
+  readonly subresource?: string;
+}
+
+export interface Change {
+  /** Absent: the object is as it should be. */
+  readonly patch?: unknown;
+  /** Default: merge. */
+  readonly type?: Exclude<PatchType, "apply">;
+  /** The patch holds only for the version that was read, for example because it replaces a list. */
+  readonly needsSameVersion?: boolean;
+  /** The words behind the name of the object, such as `labeled`. */
+  readonly outcome: string | ((result: KubeObject) => string);
+}
+
+export interface ChangeRequest {
+  readonly objects: readonly ChosenObject[];
+  readonly options: ChangeOptions;
+  /** The default of --field-manager. */
+  readonly manager: string;
+  /** Called again if another writer was faster. */
+  readonly decide: (object: KubeObject) => Change;
+}
+
+const attemptsMax = 5;
+
+/** Continues after an object that fails. All errors are reported at the end. */
+export async function changeObjects(io: Io, session: Session, request: ChangeRequest): Promise<void> {
+  const { output, dryRun } = request.options;
+  const errors: unknown[] = [];
+  let separator = "";
+  for (const chosen of request.objects) {
+    try {
+      const { result, outcome } = await changeOne(session, chosen, request);
+      if (isDataFormat(output)) io.out(separator + formatObject(result, output));
+      else io.out(`${shortName(chosen)}${output === "name" ? "" : ` ${outcome}${dryRunNote(dryRun)}`}\n`);
+      if (output === "yaml") separator = "---\n";
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  throwCollected(errors);
+}
+
+async function changeOne(session: Session, chosen: ChosenObject, { options, manager, decide }: ChangeRequest) {
+  const { dryRun, fieldManager = manager, subresource } = options;
+  for (let attempt = 1; ; attempt += 1) {
+    const object = await readObject(session, chosen, subresource);
+    const { patch, type = "merge", needsSameVersion, outcome } = decide(object);
+    const report = (result: KubeObject) => ({
+      result,
+      outcome: typeof outcome === "string" ? outcome : outcome(result),
+    });
+    if (patch === undefined) return report(object);
+    if (dryRun === "client") {
+      const contentType = `application/${type === "strategic" ? "strategic-merge" : type}-patch+json`;
+      const known = subresource === "scale" ? undefined : typeOfKind(chosen.resource)?.name;
+      return report(applyPatch({ contentType, original: object, patch: { parsed: patch }, type: known }).object);
+    }
+    const { resourceVersion } = object.metadata;
+    const body = needsSameVersion ? { ...patch, metadata: { resourceVersion } } : patch;
+    const write = { type, fieldManager, subresource, dryRun: dryRun === "server" };
+    try {
+      return report(await session.client.patch(chosen.resource, chosen.name, body, write));
+    } catch (error) {
+      if (!needsSameVersion || !isReason(error, "Conflict") || attempt === attemptsMax) throw error;
+    }
+  }
+}
+
+export async function readObject({ client }: Session, chosen: ChosenObject, subresource?: string): Promise<KubeObject> {
+  return (await (await client.raw(objectPath(chosen.resource, chosen.name, subresource))).json()) as KubeObject;
+}
+
+/** The objects of `-f`, or else those that the words and selectors name. */
+export async function objectsToChange(
+  io: Io,
+  session: Session,
+  words: readonly string[],
+  options: ChangeOptions,
+): Promise<readonly ChosenObject[]> {
+  const { filename = [] } = options;
+  if (filename.length > 0) {
+    if (words.length > 0) throw new UsageError("name objects, or files with -f; do not use both");
+    const catalogue = await session.catalogue();
+    return (await readManifests(io, { filename })).map(({ apiVersion = "", kind = "", metadata }) => {
+      const resource = catalogue.forKind(apiVersion, kind);
+      const { name = "", namespace = session.namespace } = metadata;
+      return { resource, name: resource.namespaced ? { name, namespace } : { name } };
+    });
+  }
+  const objects = await chooseObjects(session, words, options);
+  if (objects.length === 0) io.error("No resources found\n");
+  return objects;
+}

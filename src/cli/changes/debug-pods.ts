@@ -1,0 +1,105 @@
+/** The containers and pods of `agent debug`, with the profiles of KEP-1441. Pure. */
+import type { Container, Pod, SecurityContext } from "../../api/types/core.v1.ts";
+import { cloneJson } from "../../lib/base/index.ts";
+import { UsageError } from "../errors.ts";
+
+interface Profile {
+  readonly securityContext?: SecurityContext;
+  /** What a pod on a node shares with it. */
+  readonly host?: "namespaces" | "namespaces and files";
+}
+
+const profiles = {
+  general: { securityContext: { capabilities: { add: ["SYS_PTRACE"] } }, host: "namespaces and files" },
+  baseline: {},
+  restricted: {
+    securityContext: {
+      runAsNonRoot: true,
+      allowPrivilegeEscalation: false,
+      capabilities: { drop: ["ALL"] },
+      seccompProfile: { type: "RuntimeDefault" },
+    },
+  },
+  netadmin: { securityContext: { capabilities: { add: ["NET_ADMIN", "NET_RAW"] } }, host: "namespaces" },
+  sysadmin: { securityContext: { privileged: true }, host: "namespaces and files" },
+} satisfies Record<string, Profile>;
+
+export interface DebugFlags {
+  readonly image?: string;
+  readonly imagePullPolicy?: Container["imagePullPolicy"];
+  readonly env: readonly string[];
+  readonly stdin?: boolean;
+  readonly tty?: boolean;
+  readonly profile?: keyof typeof profiles;
+  readonly argumentsOnly?: boolean;
+  readonly setImage: readonly string[];
+  readonly sameNode?: boolean;
+  readonly shareProcesses?: boolean;
+}
+
+const profileOf = ({ profile = "general" }: DebugFlags): Profile => profiles[profile];
+
+/** Has only the fields that the flags name, so that it can also change a container of a copy. */
+export function debugContainer(name: string, words: readonly string[], flags: DebugFlags): Container {
+  const { image, imagePullPolicy, stdin = false, tty = false } = flags;
+  const { securityContext } = profileOf(flags);
+  const env = flags.env.map((text) => pairOf("--env", text)).map(([key, value]) => ({ name: key, value }));
+  return {
+    ...{ name, stdin, tty },
+    ...(image && { image }),
+    ...(imagePullPolicy && { imagePullPolicy }),
+    ...(words.length > 0 && (flags.argumentsOnly ? { args: [...words] } : { command: [...words], args: [] })),
+    ...(env.length > 0 && { env }),
+    ...(securityContext && { securityContext }),
+  };
+}
+
+function pairOf(flag: string, text: string): readonly [string, string] {
+  const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+  if (name === undefined) throw new UsageError(`${flag} takes NAME=VALUE, not ${JSON.stringify(text)}`);
+  return [name, value!];
+}
+
+export function podOnNode(nodeName: string, metadata: Pod["metadata"], container: Container, flags: DebugFlags): Pod {
+  const { host } = profileOf(flags);
+  const hasFiles = host === "namespaces and files";
+  return {
+    metadata,
+    spec: {
+      nodeName,
+      restartPolicy: "Never",
+      tolerations: [{ operator: "Exists" }],
+      containers: [{ ...container, ...(hasFiles && { volumeMounts: [{ name: "host-root", mountPath: "/host" }] }) }],
+      ...(host && { hostNetwork: true, hostPID: true, hostIPC: true }),
+      ...(hasFiles && { volumes: [{ name: "host-root", hostPath: { path: "/" } }] }),
+    },
+  };
+}
+
+/**
+ * The copy has no labels, so it gets no requests of Services, and no probes, so it survives a debugger that stops its
+ * program. `container` is added, or changes the container of its name.
+ */
+export function copyOfPod(pod: Pod, name: string, container: Container | undefined, flags: DebugFlags): Pod {
+  const { ephemeralContainers: _, nodeName, containers: originals = [], ...spec } = cloneJson(pod.spec!);
+  const images = new Map(flags.setImage.map((text) => pairOf("--set-image", text)));
+  const unknown = [...images.keys()].find((key) => key !== "*" && !originals.some((each) => each.name === key));
+  if (unknown !== undefined) throw new UsageError(`--set-image: pod ${pod.metadata.name} has no container ${unknown}`);
+  const containers = originals.map((original): Container => {
+    const { livenessProbe: _live, readinessProbe: _ready, startupProbe: _started, ...each } = original;
+    const image = images.get(each.name) ?? images.get("*") ?? each.image;
+    if (each.name !== container?.name) return { ...each, image };
+    const securityContext = { ...each.securityContext, ...container.securityContext };
+    return { ...each, image, ...container, env: [...(each.env ?? []), ...(container.env ?? [])], securityContext };
+  });
+  if (container && !originals.some((each) => each.name === container.name)) containers.push(container);
+  return {
+    metadata: { name, namespace: pod.metadata.namespace },
+    spec: {
+      ...spec,
+      containers,
+      shareProcessNamespace: flags.shareProcesses !== false && !spec.hostPID,
+      ...(flags.sameNode && { nodeName }),
+    },
+  };
+}

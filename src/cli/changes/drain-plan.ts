@@ -1,0 +1,50 @@
+/** Which pods `drain` evicts, which it leaves, and which make it refuse. Messages are kubectl's. Pure. */
+import { controllerOf, isMirrorPod, keyOf } from "../../api/index.ts";
+import type { Pod } from "../../api/types/core.v1.ts";
+
+export interface DrainPermissions {
+  readonly ignoreDaemonsets?: boolean;
+  readonly deleteEmptydirData?: boolean;
+  readonly force?: boolean;
+}
+
+export interface DrainPlan {
+  readonly evicted: readonly Pod[];
+  readonly warnings: readonly string[];
+  /** If there is one, no pod is evicted. */
+  readonly refusals: readonly string[];
+}
+
+const hasEnded = ({ status }: Pod) => status?.phase === "Succeeded" || status?.phase === "Failed";
+const isOfDaemonSet = (pod: Pod) => !hasEnded(pod) && controllerOf(pod)?.kind === "DaemonSet";
+
+export function planDrain(pods: readonly Pod[], permissions: DrainPermissions): DrainPlan {
+  const evicted = pods.filter((pod) => !isOfDaemonSet(pod) && !isMirrorPod(pod));
+  const running = evicted.filter((pod) => !hasEnded(pod));
+  const obstacles = [
+    {
+      pods: pods.filter(isOfDaemonSet),
+      isAllowed: permissions.ignoreDaemonsets,
+      warning: "ignoring DaemonSet-managed Pods",
+      refusal: "cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore)",
+    },
+    {
+      pods: running.filter(({ spec }) => spec?.volumes?.some(({ emptyDir }) => emptyDir)),
+      isAllowed: permissions.deleteEmptydirData,
+      warning: "deleting Pods with local storage",
+      refusal: "cannot delete Pods with local storage (use --delete-emptydir-data to override)",
+    },
+    {
+      pods: running.filter((pod) => !controllerOf(pod)),
+      isAllowed: permissions.force,
+      warning: "deleting Pods that declare no controller",
+      refusal: "cannot delete Pods that declare no controller (use --force to override)",
+    },
+  ].filter((each) => each.pods.length > 0);
+  const names = (of: readonly Pod[]) => of.map(keyOf).join(", ");
+  return {
+    evicted,
+    warnings: obstacles.filter((each) => each.isAllowed).map((each) => `${each.warning}: ${names(each.pods)}`),
+    refusals: obstacles.filter((each) => !each.isAllowed).map((each) => `${each.refusal}: ${names(each.pods)}`),
+  };
+}

@@ -1,0 +1,68 @@
+import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { testFolder } from "../../../test/support/test-folder.ts";
+import { fileEntry, type NewEntry, writeTar } from "../../lib/tar/index.ts";
+import { extract } from "./extract.ts";
+
+const root = testFolder();
+const file = (name: string, mode = 0o644) => fileEntry(name, mode, Buffer.from("hostile"));
+
+/** The user has asked for the folder `logs`. Beside its destination lies a file that must not change. */
+async function receive(
+  entries: (outside: string) => NewEntry[],
+  prepare?: (destination: string, outside: string) => void,
+) {
+  const home = mkdtempSync(join(root, "home-"));
+  const [destination, outside] = [join(home, "logs"), join(home, "outside")];
+  for (const folder of [destination, outside]) mkdirSync(folder);
+  writeFileSync(join(outside, "key"), "mine");
+  prepare?.(destination, outside);
+  let warnings = "";
+  const extraction = { name: "logs", destination, warn: (text: string) => void (warnings += text) };
+  const error = await extract(writeTar(entries(outside)), extraction).catch((each: Error) => each.message);
+  expect([readdirSync(home).sort(), readdirSync(outside), readFileSync(join(outside, "key"), "utf8")]).toEqual([
+    ["logs", "outside"],
+    ["key"],
+    "mine",
+  ]);
+  return { error, warnings, destination };
+}
+
+test.each([
+  "../outside/key",
+  "logs/../outside/key",
+  "logs/a/../../outside/key",
+  "outside/key",
+  "/logs/key",
+  "logs2/key",
+])("refuses the name %s", async (name) =>
+  expect((await receive(() => [file(name)])).error).toContain("was not asked for"),
+);
+
+test("does not create a link, through which a later entry could write", async () => {
+  const { error, warnings, destination } = await receive((target) => [
+    { type: "symlink", name: "logs/link\x1b[2J", target, mode: 0o777 },
+    file("logs/link\x1b[2J/key"),
+  ]);
+  expect({ error, warnings }).toEqual({ error: undefined, warnings: 'warning: skipping symlink: "logs/link[2J"\n' });
+  expect(readdirSync(destination, { recursive: true })).toHaveLength(2);
+});
+
+test("does not write through links that were in the destination before", async () => {
+  const toFolder = await receive(
+    () => [file("logs/link/key")],
+    (at, outside) => symlinkSync(outside, join(at, "link")),
+  );
+  expect(toFolder.error).toContain("is in the way of a folder");
+  const toFile = await receive(
+    () => [file("logs/link")],
+    (at, outside) => symlinkSync(join(outside, "key"), join(at, "link")),
+  );
+  expect(readFileSync(join(toFile.destination, "link"), "utf8")).toBe("hostile");
+});
+
+test("a file is not setuid, and others cannot write it", async () => {
+  const { destination } = await receive(() => [file("./logs/deep/program", 0o6777)]);
+  expect(statSync(join(destination, "deep/program")).mode & 0o7722).toBe(0o700);
+});

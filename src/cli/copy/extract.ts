@@ -1,0 +1,54 @@
+/**
+ * Writes the archive that `tar` of a container sends. The container is not trusted (CVE-2018-1002100, CVE-2019-11246): it
+ * can write only files and folders, and only at the place that the user has named.
+ */
+import { closeSync, constants, lstatSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readTar } from "../../lib/tar/index.ts";
+import { UsageError } from "../errors.ts";
+import { oneLine } from "../output/text.ts";
+
+export interface Extraction {
+  /** The file or folder that the container was asked for, without its parents. `.` for the contents of a folder. */
+  readonly name: string;
+  /** What `name` becomes. */
+  readonly destination: string;
+  readonly warn: (text: string) => void;
+}
+
+export async function extract(archive: AsyncIterable<Uint8Array>, { name, destination, warn }: Extraction) {
+  for await (const { entry, content } of readTar(archive)) {
+    const parts = entry.name.split("/").filter((part) => part !== "" && part !== ".");
+    const isInside = (name === "." || parts.shift() === name) && !parts.includes("..") && !entry.name.startsWith("/");
+    const shown = JSON.stringify(oneLine(entry.name));
+    if (!isInside) throw new UsageError(`the container has sent ${shown}, which was not asked for; do not trust it`);
+    if (entry.type !== "file" && entry.type !== "directory") {
+      warn(`warning: skipping ${entry.type}: ${shown}\n`);
+      continue;
+    }
+    const folders = entry.type === "directory" ? parts.length + 1 : parts.length;
+    for (let depth = 0; depth < folders; depth += 1) makeFolder(join(destination, ...parts.slice(0, depth)));
+    if (entry.type === "file") await writeFile(join(destination, ...parts), entry.mode, content);
+  }
+}
+
+/** A link that was there before could lead out of the destination. */
+function makeFolder(path: string): void {
+  const stat = lstatSync(path, { throwIfNoEntry: false });
+  if (stat === undefined) mkdirSync(path);
+  else if (!stat.isDirectory()) throw new UsageError(`${oneLine(path)} is in the way of a folder; remove it`);
+}
+
+/** Replaces a link instead of writing through it. The container cannot set setuid, or let others write. */
+async function writeFile(path: string, mode: number, content: AsyncIterable<Uint8Array>): Promise<void> {
+  const stat = lstatSync(path, { throwIfNoEntry: false });
+  if (stat?.isDirectory()) throw new UsageError(`the folder ${oneLine(path)} is in the way of a file; remove it`);
+  if (stat?.isSymbolicLink()) rmSync(path);
+  const { O_WRONLY, O_CREAT, O_TRUNC, O_NOFOLLOW } = constants;
+  const file = openSync(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, (mode & 0o755) | 0o600);
+  try {
+    for await (const chunk of content) writeFileSync(file, chunk);
+  } finally {
+    closeSync(file);
+  }
+}

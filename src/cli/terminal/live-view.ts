@@ -1,0 +1,32 @@
+/** Lines that are drawn again in place. They stay on the screen when the command ends. */
+import type { Io, ScreenSize } from "./io.ts";
+
+export class LiveView {
+  readonly #out: Io["out"];
+  #drawn: readonly string[] = [];
+
+  constructor(out: Io["out"]) {
+    this.#out = out;
+  }
+
+  /**
+   * Cuts the lines to the screen: the cursor could not return to a line that has wrapped or scrolled away.
+   * `unlisted`: the number of further lines, which the caller has not even formatted.
+   */
+  draw(all: readonly string[], { rows, columns }: ScreenSize, unlisted = 0): void {
+    const room = Math.max(2, rows - 1);
+    const fitting =
+      all.length > room ? [...all.slice(0, room - 1), `… and ${all.length + unlisted - room + 1} more`] : all;
+    const lines = fitting.map((line) => cut(line, columns - 1));
+    if (lines.join("\n") === this.#drawn.join("\n")) return;
+    const up = this.#drawn.length > 0 ? `\x1b[${this.#drawn.length}F` : "";
+    this.#out(`${up}${lines.map((line) => `${line}\x1b[K\n`).join("")}\x1b[J`);
+    this.#drawn = lines;
+  }
+}
+
+function cut(line: string, width: number): string {
+  let kept = line.slice(0, width);
+  while (Bun.stringWidth(kept) > width) kept = kept.slice(0, -1);
+  return kept;
+}
