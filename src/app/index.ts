@@ -2,6 +2,7 @@
 import type { NodeConfig, NodeSettings } from "./config/config.ts";
 import type { ControlAnswer, ControlParameters, ControlTarget } from "./control/client.ts";
 import type { ControlMethods } from "./control/methods.ts";
+import type { Finding } from "./checks/finding.ts";
 import type { NodeReport, RunningNode } from "./node.ts";
 import type { CertificateList } from "./certificates/certificate-list.ts";
 import type { Backup } from "../store/backup/index.ts";
@@ -15,6 +16,9 @@ export type { AgentStatus, ReplicaStatus } from "./control/methods.ts";
 export { type NodeFile, readNodeFile } from "./config/node-file.ts";
 export type { MemberInfo } from "./membership/member-info.ts";
 export type { CertificateList } from "./certificates/certificate-list.ts";
+export type { Finding } from "./checks/finding.ts";
+export type { NodeCheck } from "./checks/index.ts";
+export { clockDifferenceMsMax } from "./checks/limits.ts";
 export { purposeOf } from "./certificates/purposes.ts";
 export type { TokenInfo } from "./membership/token-handlers.ts";
 export { dataPaths, defaultDataDirectory } from "./config/paths.ts";
@@ -31,6 +35,10 @@ export async function askControl<Name extends keyof ControlMethods>(
   ...request: ControlParameters<Name>
 ): Promise<ControlAnswer<Name>> {
   return (await import("./control/client.ts")).askControl(target, method, ...request);
+}
+
+export async function checkMachine(config: NodeConfig, peer?: string): Promise<readonly Finding[]> {
+  return (await import("./checks/index.ts")).checkMachine(config, peer);
 }
 
 export async function startNode(config: NodeConfig, report: NodeReport): Promise<RunningNode> {

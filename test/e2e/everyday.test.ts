@@ -1,7 +1,11 @@
 /** A newcomer's day: from an image to an address with HTTPS, and the commands that look at it and change it. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isPacketDelivered } from "../../src/app/checks/probes.ts";
 import { askHost } from "../../src/cli/deploy/https.ts";
+import { Segment } from "../../src/lab/chaos/segment.ts";
+import { RouteSocket } from "../../src/lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
@@ -78,4 +82,200 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
     expect(JSON.parse((await cli("status", "-o", "json")).stdout).node.dataDirectory).toBe(cluster.dataDirectory);
     expect(await must("image", "list")).toContain(busyboxImage);
   });
+
+  test("label, annotate, patch, taint and cordon print what kubectl prints, and change the same", async () => {
+    const lines = [
+      "label cm twin a=1 b=2",
+      "label cm/twin a=3",
+      "label cm twin a=3 c- --overwrite",
+      "label cm -l b=2 b-",
+      "annotate cm twin note=x=y",
+      "annotate cm twin note=z",
+      'patch cm twin -p {"data":{"k":"v"}}',
+      'patch cm twin --type json -p [{"op":"test","path":"/data/k","value":"v"}]',
+      "taint node n1 gpu=yes:PreferNoSchedule",
+      "taint node n1 gpu=no:PreferNoSchedule",
+      "taint node n1 gpu-",
+      "cordon n1",
+      "cordon n1",
+      "uncordon n1",
+    ];
+    const transcript = async (program: (args: string[]) => ReturnType<typeof run>) => {
+      await cluster.must(["create", "configmap", "twin"]);
+      const results = [];
+      for (const line of lines) {
+        const { code, stdout, stderr } = await program(line.split(" "));
+        results.push({ line, code, stdout, stderr });
+      }
+      const state = await cluster.must([
+        "get",
+        "cm/twin",
+        "-o",
+        "jsonpath={.metadata.labels}{.metadata.annotations}{.data}",
+      ]);
+      await cluster.must(["delete", "cm/twin"]);
+      return { results, state };
+    };
+    expect(await transcript((args) => cli(...args))).toEqual(await transcript((args) => cluster.kubectl(args)));
+  }, 120_000);
+
+  test("edit sends the difference, and opens the editor again with the error", async () => {
+    await cluster.must(["create", "configmap", "edited", "--from-literal=color=red"]);
+    // The first run makes a mistake, while another user changes the object. The second run corrects the mistake.
+    const editor = join(scratch, "editor");
+    const script = `if grep -q '^# .*Invalid' "$1"; then sed -i 's/bad key:/color:/' "$1"
+      else sed -i 's/color: red/bad key: blue/' "$1"; ${agentPath} label cm edited other=1 >/dev/null; fi`;
+    writeFileSync(editor, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const edit = (EDITOR: string) =>
+      run([agentPath, "edit", "cm/edited"], { env: { KUBECONFIG: kubeconfig, KUBE_EDITOR: EDITOR } });
+    expect(await edit(editor)).toMatchObject({ code: 0, stdout: "configmap/edited edited\n" });
+    expect(await cluster.must(["get", "cm/edited", "-o", "jsonpath={.data}{.metadata.labels}"])).toBe(
+      '{"color":"blue"}{"other":"1"}',
+    );
+    expect(await edit("true")).toMatchObject({ code: 0, stderr: "Edit cancelled, no changes made.\n" });
+  });
+
+  test("diff has the exit codes of kubectl, and hides the values of Secrets", async () => {
+    const file = join(scratch, "secret.json");
+    const write = (changed: string) =>
+      writeFileSync(
+        file,
+        JSON.stringify({
+          apiVersion: "v1",
+          kind: "Secret",
+          metadata: { name: "compared" },
+          data: { same: "c2FtZQ==", changed },
+        }),
+      );
+    write("b2xk");
+    await must("apply", "-f", file);
+    expect(await cli("diff", "-f", file)).toMatchObject({ code: 0, stdout: "" });
+    write("bmV3");
+    const { code, stdout } = await cli("diff", "-f", file);
+    expect([code, stdout.match(/^[-+] .*/gm)]).toEqual([
+      1,
+      ['-  changed: "*** (before)"', '+  changed: "*** (after)"'],
+    ]);
+    expect(stdout).not.toMatch(/b2xk|bmV3|c2FtZQ/);
+    expect((await cli("diff", "-f", "/no/such")).code).toBe(2);
+  });
+
+  const shopPod = async () => (await must("get", "pods", "-l", "app=shop", "-o", "name")).trim().slice("pod/".length);
+
+  test("cp copies a tree into a container and back, and port-forward serves it", async () => {
+    const [pod, source, back] = [await shopPod(), join(scratch, "tree"), join(scratch, "back")];
+    const [deep, content] = [`${"long".repeat(40)}/file`, crypto.getRandomValues(Buffer.alloc(3_000_000))];
+    mkdirSync(join(source, deep, ".."), { recursive: true });
+    writeFileSync(join(source, deep), content, { mode: 0o755 });
+    symlinkSync("/etc", join(source, "link"));
+    await must("cp", source, `${pod}:/tmp`);
+    expect(await must("exec", pod, "--", "readlink", "/tmp/tree/link")).toBe(`${readlinkSync(join(source, "link"))}\n`);
+    expect(await cli("cp", `default/${pod}:/tmp/tree`, back)).toMatchObject({
+      code: 0,
+      stderr: 'warning: skipping symlink: "./tree/link"\n',
+    });
+    expect([readFileSync(join(back, deep)).equals(content), statSync(join(back, deep)).mode & 0o100]).toEqual([
+      true,
+      0o100,
+    ]);
+    expect(await cli("cp", `${pod}:/no/such`, back)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("No such file"),
+    });
+
+    await using forwarder = Bun.spawn([agentPath, "port-forward", "svc/shop", ":8080"], {
+      env: { KUBECONFIG: kubeconfig },
+    });
+    const first = new TextDecoder().decode((await forwarder.stdout.getReader().read()).value);
+    const address = /^Forwarding from (\S+) -> 8080\n/.exec(first)?.[1];
+    const answers = await Promise.all(
+      [1, 2, 3].map(async () => (await fetch(`http://${address}/tree/${deep}`)).bytes()),
+    );
+    expect(answers.map((bytes) => content.equals(bytes))).toEqual([true, true, true]);
+  });
+
+  test("debug sees the processes of its target, and attach talks to a program", async () => {
+    const debug = ["debug", await shopPod(), "--image", busyboxImage];
+    expect(await must(...debug, "--target", "shop", "--attach", "--", "ps")).toContain("httpd");
+    await must(...debug, "-c", "echo", "-i", "--no-attach", "--", "sh", "-c", "read line; echo got $line");
+    await eventually(
+      "the container runs",
+      async () => (await cli("exec", debug[1]!, "-c", "echo", "--", "true")).code === 0,
+    );
+    // The end of the input would end the session, so it stays open.
+    const command = [agentPath, "attach", "-qi", debug[1]!, "-c", "echo"];
+    await using attached = Bun.spawn(command, { env: { KUBECONFIG: kubeconfig }, stdin: "pipe" });
+    await attached.stdin.write("it\n");
+    expect(await attached.stdout.text()).toBe("got it\n");
+  });
+
+  test("check asks the node, and support packs none of the planted secrets", async () => {
+    const planted = (name: string) => `planted-${name}-7f3a`;
+    const container = {
+      ...{ name: "c", image: busyboxImage, env: [{ name: "A", value: planted("env") }] },
+      command: ["sh", "-c", `echo ${planted("command")}; echo made-$((6*7))-inside > /dev/termination-log; exit 1`],
+    };
+    const metadata = { name: "planted", annotations: { note: planted("annotation") } };
+    const items = [
+      { apiVersion: "v1", kind: "Secret", metadata, stringData: { key: planted("secret") } },
+      { apiVersion: "v1", kind: "ConfigMap", metadata, data: { key: planted("config") } },
+      { apiVersion: "v1", kind: "Pod", metadata, spec: { restartPolicy: "Never", containers: [container] } },
+    ];
+    await cluster.must(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+    await must("wait", "pod/planted", "--for", "jsonpath={.status.phase}=Failed", "--timeout=60s");
+    const tokens = [
+      JSON.parse(await must("token", "create", "-o", "json")).token,
+      (await cluster.must(["create", "token", "default"])).trim(),
+    ];
+    const [log, archive] = [join(scratch, "other.log"), join(scratch, "support.tar.gz")];
+    const keys = [readFileSync(kubeconfig, "utf8"), readFileSync(join(cluster.dataDirectory, "pki", "ca.key"), "utf8")];
+    writeFileSync(log, ["a line that stays", planted("secret"), planted("env"), ...tokens, ...keys].join("\n"));
+
+    await must("support", archive, "--log", log);
+    const read = async (...names: string[]) => (await run(["tar", "-xzOf", archive, "--wildcards", ...names])).stdout;
+    const all = await read();
+    const keyParts = [/client-key-data: (.{100})/.exec(keys[0]!)![1]!, keys[1]!.split("\n")[2]!];
+    const secrets = ["-7f3a", btoa(planted("secret")), "made-42-inside", ...tokens, ...keyParts];
+    expect(secrets.filter((secret) => all.includes(secret))).toEqual([]);
+    expect(
+      ["a line that stays", "apiserver_request_total", '"PodFailed"'].filter((text) => !all.includes(text)),
+    ).toEqual([]);
+    expect(JSON.parse(await read("*/check.json"))).toContainEqual(
+      expect.objectContaining({ node: "n1", check: "cluster-dns", status: "ok" }),
+    );
+    expect(statSync(archive).mode & 0o077).toBe(0);
+  }, 120_000);
+
+  test("drain refuses a pod without a controller, waits for a budget, and ends when the pods are gone", async () => {
+    await cluster.must(["run", "bare", "--image", busyboxImage, "--", "sh", "-c", server]);
+    await must("wait", "pod/bare", "--for", "condition=Ready", "--timeout=60s");
+    await cluster.must(["create", "pdb", "shop", "--selector=app=shop", "--min-available=1"]);
+    const pod = await shopPod();
+    expect((await cli("drain", "n1")).stderr).toContain("(use --force to override): default/bare\n");
+    const blocked = await cli("drain", "n1", "--force", "--timeout", "1s");
+    expect(blocked).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`pod default/${pod} must wait: Cannot evict`),
+    });
+    await must("delete", "pdb", "shop");
+    expect(await must("drain", "n1", "--force", "--grace-period", "1")).toMatch(
+      new RegExp(`pod/${pod} evicted\n[^]*node/n1 drained\n$`),
+    );
+    expect(await must("get", "pods", "-o", "name", "--field-selector", "spec.nodeName=n1")).toBe("");
+  }, 120_000);
 });
+
+test.skipIf(obstacle !== undefined)(
+  "the probe of agent check notices a link that loses only large packets",
+  async () => {
+    using segment = new Segment(1);
+    const { address, run: inside } = segment.machines[0]!;
+    await eventually("a full packet arrives", () => isPacketDelivered(address, 1500));
+    inside(() => {
+      using socket = new RouteSocket();
+      socket.setLink(socket.link("eth0")!.index, { mtu: 1300 });
+    });
+    expect(await isPacketDelivered(address, 1500)).toBe(false);
+    await eventually("a small packet arrives", () => isPacketDelivered(address, 100));
+  },
+);

@@ -178,6 +178,17 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
     });
     const old = await asked.kubectl(["get", "--raw", "/api/v1/namespaces/default/configmaps?resourceVersion=0"]);
     expect(old.stdout).toContain("shared");
+    const archive = `${asked.dataDirectory}/support.tar.gz`;
+    await asked.cli(["support", archive]);
+    const { stdout: packed } = await run([
+      "tar",
+      "-xzOf",
+      archive,
+      "--wildcards",
+      "*/status.json",
+      "*/configmaps.json",
+    ]);
+    expect(["StoreWithoutLeader", '"shared"'].filter((text) => !packed.includes(text))).toEqual([]);
     const refused = await asked.kubectl(["create", "configmap", "late", "--request-timeout=20s"]);
     expect(refused.code).not.toBe(0);
     await second.join();

@@ -1,6 +1,7 @@
 /** A cluster of three machines on one network segment: pods and Services across machines, and the loss of a machine. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import type { Finding } from "../../src/app/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
@@ -65,6 +66,18 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     expect(new Set(all.map(({ ip }) => ip)).size).toBe(all.length);
     expect([...new Set(all.map(({ node }) => node))].sort()).toEqual(["m1", "m2", "m3"]);
   });
+
+  test("agent check sends full packets from every node to the pods of the others", async () => {
+    const delivered = "packets of 1500 bytes (the MTU) reach the pods of 2 nodes";
+    await eventually(
+      "all ways are open",
+      async () => {
+        const { findings } = JSON.parse((await first.cli(["check", "-o", "json"])).stdout) as { findings: Finding[] };
+        return findings.filter(({ message }) => message === delivered).length === 3;
+      },
+      90_000,
+    );
+  }, 120_000);
 
   test("pods can be reached from every node, and from each other", async () => {
     const all = await pods();

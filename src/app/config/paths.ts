@@ -30,6 +30,7 @@ export interface DataPaths {
 
 export const systemDataDirectory = "/var/lib/kubun";
 export const usualPodLogs = "/var/log/pods";
+export const containerdSocket = "/run/containerd/containerd.sock";
 const usualDriverDirectory = "/var/lib/kubelet";
 
 export function dataPaths(root: string): DataPaths {

@@ -6,7 +6,7 @@ import type { Runtime } from "../../node/runtime/index.ts";
 import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
-import type { DataPaths } from "../config/paths.ts";
+import { containerdSocket, type DataPaths } from "../config/paths.ts";
 import { readRegistries } from "../config/registries-file.ts";
 
 export interface NodeRuntime {
@@ -40,7 +40,7 @@ export async function createNodeRuntime(options: NodeRuntimeOptions): Promise<No
   }
   if (config.runtime === "cri") {
     const { createCriRuntime } = await import("../../node/runtime/edge/index.ts");
-    const socketPath = config.criSocket ?? "/run/containerd/containerd.sock";
+    const socketPath = config.criSocket ?? containerdSocket;
     const runtime = createCriRuntime({ ...common, socketPath, agentCommand: agentCommand(), ...config.containerLogs });
     return started({ runtime, network });
   }

@@ -46,20 +46,7 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
     const existing = readNodeFile(paths.node);
     if (existing) checkNodeFile(paths.node, existing, config);
     await refuseSecondAgent(paths);
-    const bind = bindAddress(config);
-    checkPort({ address: bind, port: config.apiPort, flag: "--api-port", needs: "the API server" });
-    if (!config.disabled.has("kubelet")) {
-      // With a loopback `--bind`, the kubelet will listen on an address of the pod network, which may not exist yet.
-      for (const address of config.advertise.length > 0 ? config.advertise : [bind]) {
-        checkPort({ address, port: config.kubeletPort, flag: "--kubelet-port", needs: "the kubelet" });
-      }
-    }
-    if (config.datastore === undefined && config.role !== "worker") {
-      checkPort({ address: bind, port: config.peerPort, flag: "--peer-port", needs: "the store's replication" });
-    }
-    if (servesEtcd(config)) {
-      checkPort({ ...config.etcdListen, flag: "--etcd-listen", needs: "the etcd API" });
-    }
+    for (const port of portsOf(config)) checkPort(port);
     const isRoot = process.getuid?.() === 0;
     if (usesDataplane(config) && isRoot) claim = (await claimDataplane()) ?? refuseSecondDataplane(paths);
     return { isFirstStart, made, release: () => claim?.release() };
@@ -162,14 +149,32 @@ export async function refuseSecondAgent(paths: DataPaths): Promise<void> {
   }
 }
 
-interface PortCheck {
+export interface PortCheck {
   readonly address: string;
   readonly port: number;
   readonly flag: string;
   readonly needs: string;
 }
 
-function checkPort({ address, port, flag, needs }: PortCheck): void {
+/** The ports without which a node does not start. */
+export function portsOf(config: NodeConfig): readonly PortCheck[] {
+  const bind = bindAddress(config);
+  const ports: PortCheck[] = [{ address: bind, port: config.apiPort, flag: "--api-port", needs: "the API server" }];
+  if (!config.disabled.has("kubelet")) {
+    // With a loopback `--bind`, the kubelet will listen on an address of the pod network, which may not exist yet.
+    for (const address of config.advertise.length > 0 ? config.advertise : [bind]) {
+      ports.push({ address, port: config.kubeletPort, flag: "--kubelet-port", needs: "the kubelet" });
+    }
+  }
+  if (config.datastore === undefined && config.role !== "worker") {
+    ports.push({ address: bind, port: config.peerPort, flag: "--peer-port", needs: "the store's replication" });
+  }
+  if (servesEtcd(config)) ports.push({ ...config.etcdListen, flag: "--etcd-listen", needs: "the etcd API" });
+  return ports;
+}
+
+/** Throws PreflightError: the obstacle, a semicolon, and what to do. */
+export function checkPort({ address, port, flag, needs }: PortCheck): void {
   try {
     Bun.listen({ hostname: address, port, socket: { data() {} } }).stop(true);
   } catch (error) {

@@ -93,7 +93,13 @@ export function kubeletPart(): PartProgram<KubeletMethods> {
         const network = await startNetwork(isPrepared(), setup, parts);
         images = network && startImages({ ...isPrepared(), ...setup, nodes: network.nodes });
         parts.add("images", async () => images?.shared.stop());
-        const extras = { admitToNetwork: network?.admitToNetwork, sharedImages: images?.shared };
+        const check = async (query: URLSearchParams) =>
+          (await import("../checks/index.ts")).checkRunningNode(
+            isPrepared().config,
+            network?.nodes.list() ?? [],
+            query,
+          );
+        const extras = { admitToNetwork: network?.admitToNetwork, sharedImages: images?.shared, check };
         server = await startKubelet(isPrepared(), { ...setup, ...extras }, parts);
         return isPrepared().runtime.runtime.name;
       },
@@ -119,7 +125,8 @@ async function startKubelet(
     tls,
     admitToNetwork,
     sharedImages,
-  }: KubeletSetup & Pick<KubeletOptions, "admitToNetwork" | "sharedImages">,
+    check,
+  }: KubeletSetup & Pick<KubeletOptions, "admitToNetwork" | "sharedImages" | "check">,
   parts: RunningParts,
 ): Promise<KubeletServer> {
   const isServer = role === "server";
@@ -150,6 +157,7 @@ async function startKubelet(
     leaseDurationSeconds,
     moreMetrics: () => readIngressMetrics(paths.ingressSocket),
     sharedImages,
+    check,
     ...(admitToNetwork ? { admitToNetwork } : {}),
   });
   const server = await serveKubelet({

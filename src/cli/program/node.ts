@@ -9,6 +9,8 @@ export const nodeCommands = [
   defineJoin,
   defineLeave,
   defineStatus,
+  defineCheck,
+  defineSupport,
   defineKubeconfig,
   defineImage,
   defineReset,
@@ -106,6 +108,56 @@ function defineStatus(program: AgentCommand, io: Io): void {
     .connected()
     .examples("agent status", "agent status -o json")
     .runs(async (_words, options) => (await import("../commands/status.ts")).status(io, options));
+}
+
+function defineCheck(program: AgentCommand, io: Io): void {
+  const command = program
+    .define(
+      "check",
+      "check this machine, or all nodes of the cluster",
+      "Before the first start, check kernel, memory, disk, clock, ports and DNS of this machine. In a cluster, check all " +
+        "nodes, and also the ports and the MTU between them, their clocks, certificates and versions. Changes nothing. " +
+        "Exit code 1 when something will not work.",
+    )
+    .option("--machine", "only this machine, also if there is a cluster")
+    .option("--join <peer[:port]>", "also the way to the node through which this one will join")
+    .outputs("table", "json", "yaml")
+    .connected()
+    .optionsGroup("As for agent up:")
+    .option("--config <file>", "YAML file with settings") as AgentCommand;
+  const { dataDirectory, runtime } = flagGroups.node;
+  const { bind, apiPort, peerPort, kubeletPort, httpPort, httpsPort } = flagGroups.addresses;
+  for (const { flag, description } of [
+    dataDirectory,
+    runtime,
+    bind,
+    apiPort,
+    peerPort,
+    kubeletPort,
+    httpPort,
+    httpsPort,
+  ]) {
+    command.option(flag, description);
+  }
+  command
+    .addOption(command.createOption("--port <port>").hideHelp())
+    .examples("sudo agent check", "sudo agent check --join 10.0.0.5", "agent check -o json")
+    .runs(async (_words, options) => (await import("../commands/check.ts")).check(io, options));
+}
+
+function defineSupport(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "support [file]",
+      "pack state, metrics and logs, without secrets",
+      "Write an archive for a bug report: status, checks, objects, metrics, and the logs of this node's agent. Secrets " +
+        "are removed. Also works without a quorum, and without the API.",
+    )
+    .option("--data-dir <dir>", "data directory of the node")
+    .repeatable("--log <file>", "a further log, such as that of another node; repeatable")
+    .connected()
+    .examples("sudo agent support", "sudo agent support /tmp/report.tar.gz --log n2.log")
+    .runs(async (words, options) => (await import("../commands/support.ts")).support(io, words, options));
 }
 
 function defineKubeconfig(program: AgentCommand, io: Io): void {

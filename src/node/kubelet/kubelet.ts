@@ -83,6 +83,8 @@ export interface KubeletOptions {
   readonly admitToNetwork?: AdmitToNetwork;
   /** Of other parts of the node, for `/metrics`. In Prometheus' text format. */
   readonly moreMetrics?: () => Promise<string>;
+  /** Answers `/check`, for `agent check`. Absent: the path does not exist. */
+  readonly check?: (query: URLSearchParams) => Promise<object>;
   /** Images that were loaded on nodes of the cluster. Default: none. */
   readonly sharedImages?: SharedImages | undefined;
   /** Where drivers of devices and volumes expect the kubelet: they register and mount below it. Default: `directory`. */
@@ -209,6 +211,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       localVolumes: parts.volumePlugins.local,
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
+      check: options.check,
       configuration: () => configurationOf({ ...options, podPidsLimit: parts.podPidsLimit() }),
     }),
     podsApi: parts.podsApi.methods,

@@ -275,3 +275,12 @@ export function deviceNumber(major: number, minor: number): number {
 export function syncFileSystem(fd: number): void {
   systemCall("syncfs", "syncfs", fd);
 }
+
+/** Whether a time server keeps the clock right, as `timedatectl` decides it: the estimated error is below its maximum. */
+export function isClockSynchronized(): boolean {
+  const [timexBytes, maxErrorAt, unsynchronizedMicroseconds] = [208, 24, 16_000_000n];
+  const timex = new Uint8Array(timexBytes);
+  const arena = new Arena();
+  systemCall("adjtimex", "read the state of the clock", arena.bytes(timex));
+  return new DataView(timex.buffer).getBigInt64(maxErrorAt, true) < unsynchronizedMicroseconds;
+}

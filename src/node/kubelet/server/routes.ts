@@ -44,6 +44,7 @@ export interface KubeletApiOptions {
   /** A file of an image that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
+  readonly check: ((query: URLSearchParams) => Promise<object>) | undefined;
   /** For `/configz`. */
   readonly configuration: () => object;
 }
@@ -81,6 +82,9 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     });
   }
   app.get("/configz", needs(["configz", "proxy"]), () => Response.json({ kubeletconfig: options.configuration() }));
+  app.get("/check", needs(["proxy"]), async (c) =>
+    options.check ? Response.json(await options.check(new URL(c.req.url).searchParams)) : notFound(),
+  );
   const { metrics, summary, history } = options.reports;
   for (const [path, report] of [
     ["/metrics", metrics.kubelet],

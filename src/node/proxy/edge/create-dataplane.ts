@@ -75,7 +75,7 @@ export function seesSockets(family: IpFamily): boolean {
 /**
  * Undefined when nf_tables works, else the reason. Creates a table without hooks with everything that the rules need.
  */
-function probeNftables(family: IpFamily): string | undefined {
+export function probeNftables(family: IpFamily): string | undefined {
   const table = `kubun-probe-${process.pid}`;
   try {
     using nft = new NftSocket(family);

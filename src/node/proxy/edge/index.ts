@@ -1,4 +1,4 @@
-export { createDataplanes } from "./create-dataplane.ts";
+export { createDataplanes, probeNftables } from "./create-dataplane.ts";
 export type { DataplaneOptions, ProxyMode } from "./create-dataplane.ts";
 export { HealthCheckPorts } from "./health-checks.ts";
 export { NftPacketCounters } from "./packet-counters.ts";

@@ -6,6 +6,8 @@ export {
   type EmbeddedRuntime,
   type EmbeddedRuntimeOptions,
 } from "../embedded/edge/agent/embedded-runtime.ts";
+export { findMissing, readHostFacts } from "../embedded/edge/agent/preflight.ts";
+export { detectCgroups } from "../embedded/edge/cgroup.ts";
 export type { EmbeddedImages } from "../images/edge/service.ts";
 export { byteStreamOf } from "../streams/edge/byte-stream.ts";
 export { createCriRuntime, destroyCriRuntime } from "../cri/edge/cri-runtime.ts";

@@ -1,0 +1,39 @@
+import { expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { testFolder } from "../../../test/support/test-folder.ts";
+import { resolveConfig } from "../config/config.ts";
+import { judgeDisk } from "./disk.ts";
+import { checkMachine } from "./index.ts";
+
+const root = testFolder();
+
+test("a port that is taken and a peer that refuses fail with a remedy, and nothing is left behind", async () => {
+  const listen = () => Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  using taken = listen();
+  const config = resolveConfig({
+    ...{ dataDir: join(root, "new", "node"), runtime: "simulated", disable: ["proxy,kubelet,etcd,ingress"] },
+    ...{ bind: "127.0.0.1", apiPort: taken.port, peerPort: taken.port },
+  });
+  const findings = await checkMachine(config, "127.0.0.1:1");
+  const failed = (check: string) => findings.find((each) => each.check === check && each.status === "failed");
+  expect(failed("ports")).toMatchObject({
+    message: expect.stringContaining(`(process ${process.pid})`),
+    remedy: "Stop that, or choose another with --api-port.",
+  });
+  expect(failed("peers")?.message).toEndWith("127.0.0.1:1 refuses connections");
+  expect(findings.find(({ check }) => check === "fsync")?.message).toContain("a write is durable after");
+  expect(readdirSync(root)).toEqual([]);
+});
+
+test.each([
+  [{}, "ok"],
+  [{ files: 0, ffree: 0 }, "ok"],
+  [{ bavail: 1_400_000 }, "warning"],
+  [{ ffree: 9 }, "warning"],
+  [{ type: 0x01_02_19_94 }, "warning"],
+  [{ bavail: 1000 }, "failed"],
+])("a disk with %j is %s", (facts, status) => {
+  const disk = { type: 0xef_53, bsize: 4096, blocks: 10_000_000, bavail: 5_000_000, files: 100, ffree: 50 };
+  expect(judgeDisk("/data", { ...disk, ...facts })).toMatchObject({ status });
+});

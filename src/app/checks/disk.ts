@@ -1,0 +1,70 @@
+/** Checks of the disk that holds a data directory, which need not exist yet. */
+import { existsSync, statfsSync, type StatsFs } from "node:fs";
+import { open, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { errorMessage } from "../../lib/base/index.ts";
+import { failed, ok, type Verdict, warning } from "./finding.ts";
+
+const nearest = (path: string): string => (existsSync(path) ? path : nearest(dirname(path)));
+const elsewhere = "choose another disk with --data-dir.";
+
+/** By the numbers of statfs(2). */
+const unfitFileSystems: Readonly<Record<number, string>> = {
+  0x01_02_19_94: "tmpfs, whose files are lost at a reboot",
+  0x69_69: "NFS, which cannot hold the layers of images",
+  0x79_4c_76_30: "overlayfs, which ends with its container",
+};
+
+export function checkDisk(directory: string): Verdict {
+  return judgeDisk(directory, statfsSync(nearest(directory)));
+}
+
+export function judgeDisk(
+  directory: string,
+  facts: Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail" | "files" | "ffree">,
+): Verdict {
+  const { type, bsize, blocks, bavail, files, ffree } = facts;
+  const percent = Math.floor((100 * bavail) / blocks);
+  const space = `${directory} has ${((bavail * bsize) / 1e9).toFixed(1)} GB free (${percent}%)`;
+  if (bavail * bsize < 200e6) return failed(space, `Free some space, or ${elsewhere}`);
+  if (percent < 15) return warning(`${space}; below 10%, the node evicts pods`, `Free some space, or ${elsewhere}`);
+  // Some file systems, such as Btrfs, report no inodes.
+  if (ffree < files * 0.1)
+    return warning(`${directory} has only ${ffree} free inodes`, `Delete small files, or ${elsewhere}`);
+  const unfit = unfitFileSystems[type];
+  return unfit === undefined
+    ? ok(space)
+    : warning(`${directory} is on ${unfit}`, `For more than a trial, ${elsewhere}`);
+}
+
+const writesMax = 20;
+const measureMs = 500;
+/** Every change of the cluster waits for one fdatasync. */
+const slowMs = 25;
+
+/** Appends and syncs small records, as the log of the store does. */
+export async function checkSync(directory: string): Promise<Verdict> {
+  const path = join(nearest(directory), `.kubun-check-${crypto.randomUUID()}`);
+  const timesMs: number[] = [];
+  try {
+    await using file = await open(path, "wx", 0o600);
+    // The open file stays, and no crash can leave it behind.
+    await rm(path);
+    for (const endMs = performance.now() + measureMs; timesMs.length < writesMax;) {
+      await file.write(new Uint8Array(4096));
+      const startMs = performance.now();
+      await file.datasync();
+      timesMs.push(performance.now() - startMs);
+      if (performance.now() > endMs) break;
+    }
+  } catch (error) {
+    return failed(
+      `${dirname(path)} cannot be written: ${errorMessage(error).split(",")[0]}`,
+      `Use sudo, or ${elsewhere}`,
+    );
+  }
+  timesMs.sort((a, b) => a - b);
+  const medianMs = timesMs[timesMs.length >> 1]!;
+  const message = `a write is durable after ${medianMs.toFixed(1)} ms (the slowest of ${timesMs.length}: ${timesMs.at(-1)!.toFixed(1)} ms)`;
+  return medianMs <= slowMs ? ok(message) : warning(message, `Every change waits this long. Use an SSD: ${elsewhere}`);
+}

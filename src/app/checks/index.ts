@@ -1,0 +1,93 @@
+/** `agent check` on one machine: for the command itself, and for the kubelet, which answers it for its node. */
+import { request } from "node:https";
+import type { Node } from "../../api/types/core.v1.ts";
+import type { NodeConfig } from "../config/config.ts";
+import { type NodeFile, readNodeFile } from "../config/node-file.ts";
+import { dataPaths } from "../config/paths.ts";
+import { hostAndPort } from "../config/read-flag.ts";
+import { askControl } from "../control/client.ts";
+import { failed, type Finding, ok, runChecks, skipped, type Verdict } from "./finding.ts";
+import { clockDifferenceMsMax } from "./limits.ts";
+import { machineChecks } from "./machine.ts";
+import { checkEndpoints, type Endpoint, peerChecks } from "./peers.ts";
+
+/** Before a start, or while a node runs. `peer`: the node through which this one will join, as `HOST[:PORT]`. */
+export async function checkMachine(given: NodeConfig, peer?: string): Promise<readonly Finding[]> {
+  const { dataDirectory } = given;
+  const file = readNodeFile(dataPaths(dataDirectory).node);
+  const join = peer === undefined ? undefined : { peer: hostAndPort(6443)(peer, "--join"), token: "" };
+  const config = { ...given, ...file?.cluster.settings, ...(join && { join }) };
+  const status = file && askControl({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
+  const node = (await status?.then(() => "running" as const).catch(() => "stopped" as const)) ?? "new";
+  const servers = join ? [{ ...join.peer, node: join.peer.address, purpose: "API server" }] : apiServersOf(file);
+  const checks = {
+    ...machineChecks,
+    peers: () => checkEndpoints(servers),
+    clocks: () => (join ? compareClock(join.peer) : []),
+  };
+  return runChecks(checks, { config, node });
+}
+
+function apiServersOf(file: NodeFile | undefined): readonly Endpoint[] {
+  const others = file?.cluster.servers.filter(({ name }) => name !== file.nodeName) ?? [];
+  return others.map(({ name, address, port }) => ({ node: name, address, port, purpose: "API server" }));
+}
+
+/** Reads the header `Date`. Nothing is sent or trusted, so the certificate of the peer does not matter. */
+function compareClock({ address, port }: { readonly address: string; readonly port: number }): Promise<Verdict> {
+  const options = {
+    host: address,
+    port,
+    path: "/version",
+    rejectUnauthorized: false,
+    signal: AbortSignal.timeout(3000),
+  };
+  return new Promise((resolve, reject) => {
+    const sent = request({ ...options, agent: false }, (response) => {
+      const differenceMs = Math.abs(Date.now() - Date.parse(response.resume().headers.date ?? ""));
+      const message = `this clock and that of ${address} differ by ${Math.floor(differenceMs / 1000)} s`;
+      if (Number.isNaN(differenceMs)) resolve(skipped(`${address} does not tell its time`));
+      else
+        resolve(differenceMs < clockDifferenceMsMax ? ok(message) : failed(message, "Turn on NTP on both machines."));
+    });
+    sent.on("error", reject).end();
+  });
+}
+
+/** The answer of a kubelet to `GET /check`. Both times are by the clock of its node. */
+export interface NodeCheck {
+  readonly startedMs: number;
+  readonly endedMs: number;
+  readonly findings: readonly Finding[];
+}
+
+/** In a larger cluster, each node checks the next ones by name, so that every node is checked by as many. */
+const neighboursMax = 16;
+
+/**
+ * `query` has the replication ports of servers as `NAME=PORT`. All addresses come from the cluster's own records, so a
+ * caller cannot make the node probe other machines.
+ */
+export async function checkRunningNode(
+  config: NodeConfig,
+  all: Iterable<Node>,
+  query: URLSearchParams,
+): Promise<NodeCheck> {
+  const startedMs = Date.now();
+  const file = readNodeFile(dataPaths(config.dataDirectory).node);
+  const apiServers = apiServersOf(file);
+  const replication = (file?.cluster.role === "server" ? apiServers : [])
+    .map((server) => ({ ...server, port: Number(query.get(server.node)), purpose: "replication" }))
+    .filter(({ port }) => Number.isInteger(port) && port > 0 && port < 65_536);
+  const sorted = [...all].sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
+  const own = sorted.findIndex(({ metadata }) => metadata.name === config.nodeName);
+  const nodes = [...sorted.slice(own + 1), ...sorted.slice(0, Math.max(0, own))].slice(0, neighboursMax);
+  const findings = await Promise.all([
+    runChecks(machineChecks, {
+      config: { ...config, role: file?.cluster.role === "worker" ? "worker" : "auto" },
+      node: "running",
+    }),
+    runChecks(peerChecks, { config, servers: [...apiServers, ...replication], nodes }),
+  ]);
+  return { startedMs, endedMs: Date.now(), findings: findings.flat() };
+}

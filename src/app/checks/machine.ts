@@ -1,0 +1,162 @@
+/** Checks of this machine. They need no cluster, and leave nothing behind. */
+import { Resolver } from "node:dns/promises";
+import { existsSync, readFileSync } from "node:fs";
+import { networkInterfaces, release, totalmem } from "node:os";
+import { join } from "node:path";
+import { cidrHas, cidrsOf, errorMessage, formatCidr } from "../../lib/base/index.ts";
+import { isClockSynchronized } from "../../lib/linux/edge/index.ts";
+import { probeNftables } from "../../node/proxy/edge/index.ts";
+import { detectCgroups, findMissing, readHostFacts } from "../../node/runtime/edge/index.ts";
+import { bindAddress, clusterFamilies } from "../config/addresses.ts";
+import type { NodeConfig } from "../config/config.ts";
+import { containerdSocket } from "../config/paths.ts";
+import { checkPort, type PortCheck, portsOf, usesDataplane } from "../preflight/preflight.ts";
+import { checkDisk, checkSync } from "./disk.ts";
+import { type Check, failed, ok, orElse, type Verdict, warning } from "./finding.ts";
+
+export interface Machine {
+  readonly config: NodeConfig;
+  /** `new`: no node has started here, so no address and no port is its own. */
+  readonly node: "new" | "stopped" | "running";
+}
+
+export const machineChecks: Readonly<Record<string, Check<Machine>>> = {
+  runtime: checkRuntime,
+  cgroups: checkControlGroups,
+  nftables: checkPacketFilter,
+  memory: checkMemory,
+  disk: ({ config }) => checkDisk(config.dataDirectory),
+  fsync: ({ config }) => (config.role === "worker" || config.datastore ? [] : checkSync(config.dataDirectory)),
+  clock: checkClock,
+  ports: checkPorts,
+  addresses: checkAddresses,
+  dns: checkNames,
+};
+
+function checkRuntime({ config }: Machine): Verdict | Verdict[] {
+  if (config.runtime === "simulated") return [];
+  if (config.runtime === "embedded") {
+    const missing = findMissing(readHostFacts(detectCgroups() !== undefined));
+    if (missing.length === 0) return ok(`Linux ${release()} has namespaces and overlayfs`);
+    return failed(`containers cannot run: ${missing.join("; ")}`, "Change that, or use --runtime docker.");
+  }
+  if (config.runtime === "docker" && process.env["DOCKER_HOST"]) return [];
+  const socket = config.runtime === "cri" ? (config.criSocket ?? containerdSocket) : "/var/run/docker.sock";
+  if (existsSync(socket)) return ok(`${socket} exists`);
+  return failed(`${socket} does not exist`, "Start the container runtime, or leave out --runtime.");
+}
+
+function checkControlGroups({ config }: Machine): Verdict | Verdict[] {
+  const layout = config.runtime === "embedded" ? detectCgroups() : undefined;
+  if (layout === undefined) return [];
+  const { version, mounts } = layout;
+  const offered =
+    version === 1
+      ? Object.keys(mounts)
+      : readFileSync(join(mounts["unified"]!, "cgroup.controllers"), "utf8").split(/\s+/);
+  const missing = ["cpu", "memory", "pids"].filter((name) => !offered.includes(name));
+  if (missing.length === 0) return ok(`version ${version}, with limits for cpu, memory and pids`);
+  const parameters = missing.map((name) => `cgroup_enable=${name}`).join(" ");
+  return warning(
+    `the kernel cannot limit ${missing.join(", ")} of containers`,
+    `Add "${parameters}" to its command line (on a Raspberry Pi in /boot/firmware/cmdline.txt), and reboot.`,
+  );
+}
+
+function checkPacketFilter({ config }: Machine): Verdict | Verdict[] {
+  if (!usesDataplane(config) || process.getuid?.() !== 0) return [];
+  const obstacle = clusterFamilies(config)
+    .map(probeNftables)
+    .find((each) => each !== undefined);
+  if (obstacle === undefined) return ok("the kernel can forward Services");
+  return warning(
+    obstacle,
+    'Run "modprobe nf_tables nft_chain_nat". Without them Services are slower, and NetworkPolicies fail.',
+  );
+}
+
+function checkMemory(): Verdict {
+  const mebibytes = Math.round(totalmem() / 2 ** 20);
+  if (mebibytes >= 450) return ok(`${mebibytes} MiB`);
+  return warning(`${mebibytes} MiB leave little for pods`, "Give the machine 512 MiB or more.");
+}
+
+/** No version of kubun is older. */
+const earliestMs = Date.UTC(2026, 0);
+
+function checkClock(): Verdict {
+  const remedy = 'Turn on NTP, for example with "timedatectl set-ntp true".';
+  if (Date.now() < earliestMs)
+    return failed(`it says ${new Date().toISOString()}, so certificates of other machines are not valid yet`, remedy);
+  return isClockSynchronized() ? ok("synchronized") : warning("no time server keeps it right", remedy);
+}
+
+function checkPorts({ config, node }: Machine): readonly Verdict[] {
+  if (node === "running") return [];
+  const address = bindAddress(config);
+  const web = [
+    { address, port: config.httpPort, flag: "--http-port", needs: "the proxy of Ingresses" },
+    { address, port: config.httpsPort, flag: "--https-port", needs: "the proxy of Ingresses" },
+  ].filter(() => !config.disabled.has("ingress"));
+  const attempt = (verdict: typeof failed) => (port: PortCheck) => {
+    try {
+      checkPort(port);
+      return [];
+    } catch (error) {
+      const [message = "", ...remedy] = errorMessage(error).split("; ");
+      return [
+        verdict(message, `${remedy.join("; ").replace(/^./, (letter) => letter.toUpperCase()) || `Try ${port.flag}`}.`),
+      ];
+    }
+  };
+  const own = portsOf(config);
+  // A node works without Ingresses.
+  const taken = [...own.flatMap(attempt(failed)), ...web.flatMap(attempt(warning))];
+  return orElse(taken, `${[...new Set([...own, ...web].map(({ port }) => port))].join(", ")} are free`);
+}
+
+/** A node that joins gets the ranges of its cluster. */
+function checkAddresses({ config, node }: Machine): readonly Verdict[] {
+  if (node !== "new" || config.join || !usesDataplane(config)) return [];
+  const own = Object.entries(networkInterfaces()).flatMap(([device, all = []]) =>
+    all.map(({ address }) => ({ device, address })),
+  );
+  const clashes = Object.entries({ "--pod-cidr": config.podCidr, "--service-cidr": config.serviceCidr }).flatMap(
+    ([flag, text]) =>
+      cidrsOf(text).flatMap((range) => {
+        const inside = own.find(({ address }) => cidrHas(range, address));
+        if (inside === undefined) return [];
+        const message = `${inside.device} has the address ${inside.address}, which is in the cluster's range ${formatCidr(range)}`;
+        return [
+          failed(message, `Choose another range with ${flag}, or remove the cluster that has left this address.`),
+        ];
+      }),
+  );
+  return orElse(clashes, `no device has an address in ${config.podCidr} or ${config.serviceCidr}`);
+}
+
+/** Tries twice, for a second each. Resolves with the addresses, or with the code of the error. */
+export async function lookUp(
+  name: string,
+  server?: string,
+  type: "A" | "AAAA" = "A",
+): Promise<readonly string[] | string> {
+  const resolver = new Resolver({ timeout: 1000, tries: 2 });
+  if (server !== undefined) resolver.setServers([server]);
+  const limit = setTimeout(() => resolver.cancel(), 3000);
+  const answer = type === "A" ? resolver.resolve4(name) : resolver.resolve6(name);
+  return answer
+    .catch(({ code, message }: NodeJS.ErrnoException) => (code === "ECANCELLED" ? "no answer" : (code ?? message)))
+    .finally(() => clearTimeout(limit));
+}
+
+async function checkNames({ config }: Machine): Promise<Verdict | Verdict[]> {
+  if (config.runtime === "simulated") return [];
+  const registry = "registry-1.docker.io";
+  const answer = await lookUp(registry);
+  if (typeof answer !== "string") return ok(`${registry} has an address`);
+  return warning(
+    `the name servers do not find ${registry} (${answer})`,
+    'Check /etc/resolv.conf. Without the internet, use a mirror or "agent image load".',
+  );
+}

@@ -1,0 +1,48 @@
+/** Probes of the network. They need nothing on the other machine but its kernel. */
+import { createSocket } from "node:dgram";
+import { connect } from "node:net";
+import { familyOf } from "../../lib/base/index.ts";
+
+const answerWithinMs = 2500;
+
+/** `closed`: the machine answers, but no program listens. `silent`: it is down, or a firewall drops the packets. */
+export type PortState = "open" | "closed" | "silent";
+
+export function probePort(host: string, port: number): Promise<PortState> {
+  const { promise, resolve } = Promise.withResolvers<PortState>();
+  const socket = connect({ host, port }, () => resolve("open"));
+  socket.on("error", (error: NodeJS.ErrnoException) => resolve(error.code === "ECONNREFUSED" ? "closed" : "silent"));
+  const timer = setTimeout(resolve, answerWithinMs, "silent");
+  return promise.finally(() => {
+    clearTimeout(timer);
+    socket.destroy();
+  });
+}
+
+/** Of IP and UDP. */
+const headerBytes = { IPv4: 28, IPv6: 48 } as const;
+/** RFC 863. Hardly any machine serves it. */
+const discardPort = 9;
+/** Linux sends about one ICMP error a second to each address. */
+const repeatMs = 600;
+
+/** Whether an IP packet of this size arrives. The proof is the ICMP error "port unreachable" of the other kernel. */
+export function isPacketDelivered(address: string, packetBytes: number): Promise<boolean> {
+  const family = familyOf(address);
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const socket = createSocket(family === "IPv4" ? "udp4" : "udp6");
+  // After "fragmentation needed", the kernel splits the next attempt, as it would adapt a connection.
+  const onError = (error: NodeJS.ErrnoException | null) => void (error?.code === "ECONNREFUSED" && resolve(true));
+  const send = () => socket.send(new Uint8Array(packetBytes - headerBytes[family]), onError);
+  let repeats: Timer | undefined;
+  socket.on("error", onError).connect(discardPort, address, () => {
+    repeats = setInterval(send, repeatMs);
+    send();
+  });
+  const timer = setTimeout(resolve, answerWithinMs, false);
+  return promise.finally(() => {
+    clearTimeout(timer);
+    clearInterval(repeats);
+    socket.close();
+  });
+}

@@ -1,0 +1,96 @@
+/** `agent check`: whether a machine is fit for a node, and whether the nodes of a cluster reach each other. */
+import { existsSync } from "node:fs";
+import { checkMachine, dataPaths, type NodeSettings, readNodeFile, resolveConfig } from "../../app/index.ts";
+import { locateNode } from "../connection/local-node.ts";
+import { type ConnectionOptions, openSession } from "../connection/session.ts";
+import { checkCluster, type ClusterFinding } from "../diagnosis/cluster-checks.ts";
+import { describeError } from "../errors.ts";
+import { formatData, isDataFormat } from "../output/format.ts";
+import { asTyped, oneLine, paragraph } from "../output/text.ts";
+import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
+
+/** Further members are flags of `agent up`. */
+export interface CheckOptions extends ConnectionOptions {
+  readonly machine?: boolean;
+  readonly join?: string;
+  readonly dataDir?: string;
+  readonly config?: string;
+  readonly port?: string;
+  readonly output?: "table" | "json" | "yaml";
+}
+
+/** Resolves with 1 if something will not work. Warnings do not count. */
+export async function check(io: Io, options: CheckOptions): Promise<number> {
+  const findings = await withProgress(io, "checking", () => collectFindings(io, options));
+  const ok = findings.every(({ status }) => status !== "failed");
+  io.out(isDataFormat(options.output) ? formatData({ ok, findings }, options.output) : formatFindings(findings));
+  if (ok && io.interactive && findings.some((each) => each.check === "addresses")) {
+    io.error(`\nNext:\n  ${asTyped("agent install")}    # or, in the foreground: ${asTyped("agent up")}\n`);
+  }
+  return ok ? 0 : 1;
+}
+
+export async function collectFindings(io: Io, options: CheckOptions): Promise<readonly ClusterFinding[]> {
+  const { dataDirectory, connection } = locateNode(options);
+  if (options.machine || options.join !== undefined || !hasCluster(options, dataDirectory)) return ofMachine(options);
+  try {
+    return await checkCluster((await openSession(io, connection)).client, io.signal);
+  } catch (error) {
+    const message = describeError(error).replace(/^error: /, "");
+    const remedy = 'Run "agent status" on a server. "agent check --machine" checks a machine without a cluster.';
+    const local = existsSync(dataPaths(dataDirectory).node) ? await ofMachine(options) : [];
+    return [{ check: "api", status: "failed", message, remedy }, ...local];
+  }
+}
+
+/** ~/.kube/config does not count: before the first start, it belongs to another cluster. A worker has no kubeconfig. */
+function hasCluster({ kubeconfig, context, dataDir }: CheckOptions, dataDirectory: string): boolean {
+  const isNamed = kubeconfig ?? context ?? (dataDir === undefined ? process.env.KUBECONFIG : undefined);
+  return Boolean(isNamed) || existsSync(dataPaths(dataDirectory).kubeconfig);
+}
+
+/** What an existing node has recorded is the default of the flags. */
+async function ofMachine(options: CheckOptions) {
+  const {
+    machine: _,
+    join,
+    port,
+    output: _output,
+    kubeconfig: _kubeconfig,
+    context: _context,
+    namespace: _namespace,
+    ...flags
+  } = options;
+  const settings = {
+    ...(flags.config ? {} : { dataDir: locateNode(options).dataDirectory }),
+    ...flags,
+  } as NodeSettings;
+  const { dataDirectory } = await resolveConfig(settings);
+  const file = flags.config ? undefined : readNodeFile(dataPaths(dataDirectory).node);
+  return checkMachine(
+    await resolveConfig({ runtime: file?.runtime, apiPort: port ?? file?.apiPort, ...settings }),
+    join,
+  );
+}
+
+/** Of more nodes, only those with a finding are listed. */
+const nodesShownMax = 3;
+
+function formatFindings(findings: readonly ClusterFinding[]): string {
+  const byNode = Map.groupBy(findings, ({ node }) => node);
+  const isBrief = byNode.size > nodesShownMax + 1;
+  const parts = Array.from(byNode, ([node, all]) => {
+    const shown = node !== undefined && isBrief ? all.filter(({ status }) => status !== "ok") : all;
+    return shown.length === 0
+      ? ""
+      : (node === undefined ? "" : `\nNode ${oneLine(node)}\n`) + shown.map(formatFinding).join("");
+  });
+  const count = (wanted: string) => findings.filter(({ status }) => status === wanted).length;
+  return `${parts.join("")}\nPassed: ${count("ok")}. Warnings: ${count("warning")}. Failed: ${count("failed")}.\n`;
+}
+
+function formatFinding({ check: name, status, message, remedy }: ClusterFinding): string {
+  const head = oneLine(`${(remedy ? status.toUpperCase() : status).padEnd(8)}${name.padEnd(13)}`).slice(0, 40);
+  return paragraph(head, message) + (remedy ? paragraph(" ".repeat(head.length), remedy) : "");
+}

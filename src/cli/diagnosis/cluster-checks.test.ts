@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import type { Node } from "../../api/types/core.v1.ts";
+import { compareClocks, compareVersions } from "./cluster-checks.ts";
+
+const clocks = (offsetMs: number, errorMs: number) =>
+  compareClocks([
+    { node: "a", offsetMs: 500_000, errorMs: 5 },
+    { node: "b", offsetMs: 500_000 + offsetMs, errorMs },
+  ])[0];
+
+test("clocks are compared with each other, and a slow answer is no difference", () => {
+  expect(clocks(8000, 7000)).toMatchObject({ status: "ok" });
+  expect(clocks(-8000, 5)).toMatchObject({ status: "warning", message: "that of a is 8 s ahead of that of b" });
+  expect(clocks(90_000, 5)).toMatchObject({ status: "failed" });
+});
+
+test("different versions are a warning", () => {
+  const node = (name: string, kubeletVersion: string) =>
+    ({ metadata: { name }, status: { nodeInfo: { kubeletVersion } } }) as Node;
+  expect(compareVersions([node("a", "v1"), node("b", "v2"), node("c", "v1")])).toMatchObject([
+    { status: "warning", message: "v1 on a and 1 more, v2 on b" },
+  ]);
+});

@@ -1,0 +1,65 @@
+import { expect, test } from "bun:test";
+import { Redaction, withoutCredentials } from "./redaction.ts";
+
+const clean = (object: object, redaction = new Redaction()) => redaction.withoutTraces(redaction.withoutValues(object));
+
+test.each(
+  Object.entries({
+    "data of a Secret": { data: { a: "PLANTED" }, stringData: { b: "PLANTED" }, binaryData: { c: "PLANTED" } },
+    "a variable": { containers: [{ env: [{ name: "A", value: "PLANTED" }] }] },
+    "a command line": { command: ["PLANTED"], args: ["PLANTED"], livenessProbe: { exec: { command: ["PLANTED"] } } },
+    "a probe": { httpGet: { path: "/h?k=PLANTED", httpHeaders: [{ name: "K", value: "PLANTED" }] } },
+    annotations: {
+      metadata: { annotations: { "kubectl.kubernetes.io/last-applied-configuration": "PLANTED", a: "PLANTED" } },
+    },
+    "options of a volume": {
+      csi: { volumeAttributes: { k: "PLANTED" } },
+      mountOptions: ["pass=PLANTED"],
+      parameters: { k: "PLANTED" },
+    },
+    "the last words of a container": { state: { terminated: { reason: "Error", message: "PLANTED" } } },
+    "the output of a probe": { reason: "Unhealthy", message: "Readiness probe failed: PLANTED" },
+    "the output of a hook": { reason: "FailedPostStartHook", message: "PLANTED" },
+    "the address of a webhook": { clientConfig: { url: "https://me:PLANTED@hook.test/?key=PLANTED" } },
+    "a message that quotes a value": { args: ["--key=PLANTED"], status: { message: "no such key PLANTED" } },
+  }),
+)("removes %s", (_, object) => expect(JSON.stringify(clean(object))).not.toContain("PLANTED"));
+
+test("keeps what a diagnosis needs", () => {
+  const object = {
+    metadata: { name: "storefront", annotations: { "deployment.kubernetes.io/revision": "3" } },
+    env: [{ name: "A", valueFrom: { secretKeyRef: { name: "db", key: "password" } } }],
+    event: {
+      reason: "Unhealthy",
+      message: "Readiness probe failed: dial tcp 10.0.0.1:80: connect: connection refused",
+    },
+  };
+  expect(clean({ ...object, args: ["storefront"] })).toEqual({ ...object, args: ["[removed]"] });
+});
+
+test("a log loses the values of all objects: encoded, decoded, line by line, and overlapping", () => {
+  const redaction = new Redaction();
+  const encoded = btoa("first-line\nuser: second-line");
+  redaction.withoutValues([{ data: { file: encoded } }, { args: ["abcdefgh", "efghijkl", "true"] }]);
+  expect(redaction.text(`${encoded} first-line second-line abcdefghijkl true`)).toBe(
+    "[removed] [removed] [removed] [removed] true",
+  );
+});
+
+test("a key is recognised although its first line is also a line of a Secret", () => {
+  const redaction = new Redaction();
+  const key = (body: string) => `-----BEGIN PRIVATE KEY-----\n${body}\n-----END PRIVATE KEY-----`;
+  redaction.withoutValues({ data: { "tls.key": btoa(key("known")) } });
+  expect(redaction.text(`a ${key("unknown")} b`)).toBe("a [removed] b");
+});
+
+test.each([
+  "-----BEGIN EC PRIVATE KEY-----\nPLANTED\n-----END EC PRIVATE KEY-----",
+  "eyJhbGciOiJSUzI1NiJ9.PLANTED.PLANTED",
+  "agent join 10.0.0.5 --token kubun1.PLANTED.PLANTED",
+  "Authorization: Bearer PLANTED-PLANTED",
+  "    client-key-data: PLANTED",
+  '{"password":"PLANTED"}',
+  "AWS_SECRET_ACCESS_KEY=PLANTED",
+  "postgres://me:PLANTED@db/shop",
+])("recognises the credential in %j", (text) => expect(withoutCredentials(text)).not.toContain("PLANTED"));

@@ -1,0 +1,96 @@
+/** The sources of `agent support`. Each is named here; no folder is packed as a whole, so no key file can slip in. */
+import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { collectionPath, resourceReferences as kinds } from "../../api/client/index.ts";
+import { dataPaths } from "../../app/index.ts";
+
+/** No custom resources: their fields are unknown, so their secrets are, too. */
+export const objectSources = Object.fromEntries(
+  (
+    [
+      ...[
+        "nodes",
+        "namespaces",
+        "events",
+        "pods",
+        "deployments",
+        "replicaSets",
+        "statefulSets",
+        "daemonSets",
+        "jobs",
+        "cronJobs",
+      ],
+      ...["horizontalPodAutoscalers", "podDisruptionBudgets", "resourceQuotas", "limitRanges", "leases", "apiServices"],
+      ...["services", "endpointSlices", "ingresses", "ingressClasses", "networkPolicies", "configMaps", "secrets"],
+      ...["persistentVolumes", "persistentVolumeClaims", "storageClasses"],
+      ...["validatingWebhookConfigurations", "mutatingWebhookConfigurations"],
+    ] as const
+  ).map((key) => [key, `${collectionPath(kinds[key], undefined)}?resourceVersion=0`]),
+);
+
+const systemFiles = [
+  "version",
+  "meminfo",
+  "loadavg",
+  "uptime",
+  "cgroups",
+  "pressure/cpu",
+  "pressure/io",
+  "pressure/memory",
+  "net/dev",
+  "net/route",
+];
+
+type Read = () => string | Promise<string>;
+
+/** By their names in the archive. */
+export function machineSources(dataDirectory: string): Record<string, Read> {
+  const paths = [
+    ...systemFiles.map((name) => [name.replace("/", "-"), `/proc/${name}`] as const),
+    ["os-release", "/etc/os-release"],
+    ["resolv.conf", "/etc/resolv.conf"],
+    ["node.json", dataPaths(dataDirectory).node],
+  ] as const;
+  return Object.fromEntries(
+    paths
+      .filter(([, path]) => existsSync(path))
+      .map(([name, path]) => [`machine/${name}`, () => readFileSync(path, "utf8")]),
+  );
+}
+
+/** The agent logs to standard error: that is the journal, or a file. Logs of containers belong to their users. */
+export function logSources(
+  dataDirectory: string,
+  agentPid: number | undefined,
+  given: readonly string[],
+): Record<string, Read> {
+  const files = [
+    ["agent.log", `/proc/${agentPid}/fd/2`],
+    ["shim.log", join(dataPaths(dataDirectory).runtime, "shim.log")],
+  ].filter(([, path]) => existsSync(path!) && statSync(path!).isFile());
+  const all = [...files, ...given.map((path, index) => [`given-${index + 1}.log`, path])];
+  return {
+    ...Object.fromEntries(all.map(([name, path]) => [`logs/${name}`, () => tailOf(path!)])),
+    ...(Bun.which("journalctl") !== null && { "logs/journal.log": readJournal }),
+  };
+}
+
+const logBytesMax = 4 * 2 ** 20;
+
+/** Whole lines only: the rest of a line that was cut could be the rest of a secret. */
+function tailOf(path: string): string {
+  const file = openSync(path, "r");
+  try {
+    const start = Math.max(0, fstatSync(file).size - logBytesMax);
+    const buffer = Buffer.alloc(logBytesMax);
+    const text = buffer.toString("utf8", 0, readSync(file, buffer, 0, logBytesMax, start));
+    return start === 0 ? text : text.slice(text.indexOf("\n") + 1);
+  } finally {
+    closeSync(file);
+  }
+}
+
+function readJournal(): Promise<string> {
+  const command = ["journalctl", "--unit", "kubun", "--lines", "20000", "--output", "short-iso", "--no-pager"];
+  return Bun.spawn(command, { stderr: "ignore", timeout: 20_000 }).stdout.text();
+}
