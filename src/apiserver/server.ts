@@ -19,6 +19,7 @@ import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
 import { cacheGauges, flowGauges } from "./gauges.ts";
 import { handleResource } from "./handlers/resource.ts";
+import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { overWebSocket } from "./handlers/response/over-websocket.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
 import { handleBatch, isBatch } from "./handlers/write/batch.ts";
@@ -58,6 +59,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
     refuse: (request) =>
       refuse(createContext(parts, request, { user: undefined, leaderKey: undefined, isUpgradable: false })),
     async upgrade(request, user) {
+      moveTokenToHeader(request.headers);
       const context = createContext(parts, request, { user, leaderKey: undefined, isUpgradable: true });
       const response = await serve(context);
       return context.tunnel ?? (await overWebSocket(context, response)) ?? response;

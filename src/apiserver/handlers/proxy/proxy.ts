@@ -1,6 +1,6 @@
 /**
  * `pods|services|nodes/x/proxy/…`: forwards requests to servers in the cluster, for clients that reach the API server
- * only (`kubectl proxy`, dashboards). Links in responses are rewritten; everything else is unchanged.
+ * only (`kubectl proxy`, dashboards). Links in responses are rewritten, and browsers get pages in a sandbox.
  */
 import { joinHostPort } from "../../../lib/base/index.ts";
 import { methodNotAllowed, type KubeObject, type Subresource } from "../../../api/index.ts";
@@ -15,9 +15,14 @@ import { kubeletOn, reachKubelet } from "../pods/kubelet-target.ts";
 import { rewriteLinks } from "./proxy-links.ts";
 import { checkReachable, parseProxyName, podAddress, serviceEndpoints, splitProxyPath } from "./proxy-target.ts";
 import type { ProxyName } from "./proxy-target.ts";
+import { sandboxed } from "./sandbox.ts";
 import { admitOwnKind, type ResourceRequest } from "../request.ts";
 
-export async function handleProxy(request: ResourceRequest, { kind }: Subresource): Promise<Response> {
+export async function handleProxy(request: ResourceRequest, subresource: Subresource): Promise<Response> {
+  return sandboxed(await forward(request, subresource), request.context);
+}
+
+async function forward(request: ResourceRequest, { kind }: Subresource): Promise<Response> {
   const { context, definition, info } = request;
   const { method } = context.request;
   if (info.name === "") throw methodNotAllowed({ group: "", resource: definition.plural }, method.toLowerCase());

@@ -2,6 +2,7 @@
  * Watches and followed logs over a WebSocket, as fabric8's client for Java asks for them. Each event is one text message.
  * Logs come in binary messages, or in base64 with the protocol `base64.binary.k8s.io`.
  */
+import { offeredProtocols } from "../../../api/index.ts";
 import { acceptKeyOf, concatBytes, createWebSocket, type WebSocketConnection } from "../../../lib/base/index.ts";
 import type { RequestContext } from "../../context.ts";
 import type { Tunnel } from "../../types.ts";
@@ -17,8 +18,9 @@ export async function overWebSocket(
   if (!response.ok || !response.body || key === null || !(isWatch || isLog)) return undefined;
   const [fromClient, toClient] = [new TransformStream<Uint8Array>(), new TransformStream<Uint8Array>()];
   const socket = createWebSocket({ readable: fromClient.readable, writable: toClient.writable });
-  const offered = (request.headers.get("sec-websocket-protocol") ?? "").split(",").map((name) => name.trim());
-  const protocol = isLog ? offered.find((name) => logProtocols.includes(name)) : undefined;
+  const offered = offeredProtocols(request.headers.get("sec-websocket-protocol")).protocols;
+  // A browser that has offered protocols closes the socket unless one is chosen.
+  const protocol = isLog ? offered.find((name) => logProtocols.includes(name)) : offered[0];
   // A client that is gone ends the response, and with it this promise.
   void send(socket, response.body, isWatch ? eventWriter(socket) : logWriter(socket, protocol)).catch(() =>
     socket.close(1011),
