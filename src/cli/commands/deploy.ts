@@ -1,4 +1,5 @@
 /** `agent deploy`: from an image to an address with HTTPS in one command. It writes ordinary objects, as `apply` does. */
+import { type Application, managedBy, manifestsOf } from "../../api/application/index.ts";
 import { ifFound, type ObjectName, resourceReferences } from "../../api/client/index.ts";
 import { clusterImages, dumpYaml, isReason, type KubeObject } from "../../api/index.ts";
 import { findProblems, type Problem } from "../../api/problems/index.ts";
@@ -9,10 +10,9 @@ import { parseDuration } from "../arguments/duration.ts";
 import { limit } from "../connection/follow.ts";
 import { writerOf } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
-import { type Application, type ApplicationFlags, parseApplication } from "../deploy/application.ts";
+import { type ApplicationFlags, parseApplication } from "../deploy/application.ts";
 import { awaitRollout, type RolloutOutcome } from "../deploy/await-rollout.ts";
 import { askHost, type HttpsTarget, readIngressAuthority } from "../deploy/https.ts";
-import { managedBy, manifestsOf } from "../deploy/manifests.ts";
 import { readClusterState } from "../diagnosis/cluster-state.ts";
 import { UsageError } from "../errors.ts";
 import { type DryRun, dryRunNote, formatList, nameOf } from "../output/format.ts";

@@ -1,6 +1,7 @@
 /** The flags of `agent deploy`, checked. They follow `docker run` where it has the same flag. */
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
+import type { Application } from "../../api/application/index.ts";
 import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "../../api/index.ts";
 import { errorMessage } from "../../lib/base/index.ts";
 import { fullName } from "../../node/runtime/images/index.ts";
@@ -17,22 +18,6 @@ export interface ApplicationFlags {
   readonly volume: readonly string[];
   readonly replicas?: string;
   readonly memory?: string;
-}
-
-export interface Application {
-  readonly name: string;
-  readonly image: string;
-  /** Replaces the CMD of the image. */
-  readonly args: readonly string[];
-  /** Absent: the program serves nothing. */
-  readonly port: number | undefined;
-  /** Empty: only pods reach the port. */
-  readonly hosts: readonly string[];
-  readonly env: ReadonlyMap<string, string>;
-  readonly volumes: readonly { readonly path: string; readonly size: string }[];
-  /** Absent: as many as there are, at first one. */
-  readonly replicas: number | undefined;
-  readonly memory: string | undefined;
 }
 
 const example = "agent deploy shop --image shop:1 --port 8080";

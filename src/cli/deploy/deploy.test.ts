@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Deployment } from "../../api/types/apps.v1.ts";
+import { manifestsOf } from "../../api/application/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
-import { manifestsOf } from "./manifests.ts";
 
 const parse = (flags: Partial<ApplicationFlags>, words = ["shop"]) =>
   parseApplication(words, { image: "shop:1", host: [], env: [], envFile: [], volume: [], ...flags });

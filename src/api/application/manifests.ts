@@ -1,9 +1,25 @@
 /** The objects that run an application. Pure. */
-import type { KubeObject } from "../../api/index.ts";
-import type { Deployment } from "../../api/types/apps.v1.ts";
-import type { Container, PersistentVolumeClaim, Service } from "../../api/types/core.v1.ts";
-import type { Ingress } from "../../api/types/networking.v1.ts";
-import type { Application } from "./application.ts";
+import { fnv1a32 } from "../meta/hash.ts";
+import type { KubeObject } from "../meta/object.ts";
+import type { Deployment } from "../types/apps.v1.ts";
+import type { Container, PersistentVolumeClaim, Service } from "../types/core.v1.ts";
+import type { Ingress } from "../types/networking.v1.ts";
+
+export interface Application {
+  readonly name: string;
+  readonly image: string;
+  /** Replaces the CMD of the image. */
+  readonly args: readonly string[];
+  /** Absent: the program serves nothing. */
+  readonly port: number | undefined;
+  /** Empty: only pods reach the port. */
+  readonly hosts: readonly string[];
+  readonly env: ReadonlyMap<string, string>;
+  readonly volumes: readonly { readonly path: string; readonly size: string }[];
+  /** Absent: as many as there are, at first one. */
+  readonly replicas: number | undefined;
+  readonly memory: string | undefined;
+}
 
 /** `agent deploy` changes only objects with this label. */
 export const managedBy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
@@ -27,7 +43,7 @@ const metadataOf = (app: string, name = app) => ({ name, labels: { app, [managed
 /** Follows from the path alone, so the data stays when other volumes are added. The hash tells `/a/b` from `/a-b`. */
 function volumeName(path: string): string {
   const words = path.toLowerCase().match(/[a-z0-9]+/g) ?? [];
-  return [...words.slice(-2).map((word) => word.slice(0, 20)), Bun.hash.crc32(path).toString(36)].join("-");
+  return [...words.slice(-2).map((word) => word.slice(0, 20)), fnv1a32(path).toString(36)].join("-");
 }
 
 function claimOf({ name }: Application, { path, size }: Application["volumes"][number]): PersistentVolumeClaim {

@@ -1,0 +1,1 @@
+export { type Application, managedBy, manifestsOf } from "./manifests.ts";
