@@ -9,6 +9,8 @@ interface Step {
 const steps: readonly Step[] = [
   { name: "format", command: ["bun", "fmt", "--no-script", "--check", "src", "cmd", "test", "bench", "scripts"] },
   { name: "types", command: ["bun", "check", "--no-script"] },
+  // Only this folder knows the types of the DOM.
+  { name: "page types", command: ["bun", "check", "--no-script", "--project", "src/dashboard/browser"] },
   { name: "lint", command: ["oxlint", "--deny-warnings", "src", "cmd", "test", "bench", "scripts"] },
   { name: "dead code", command: ["knip", "--no-progress"] },
   { name: "layers", command: ["bun", "test", "test/tidy.test.ts"] },

@@ -7,10 +7,12 @@
 import { join } from "node:path";
 import { writeSite } from "../src/lib/sites/edge.ts";
 import type { Site } from "../src/lib/sites/index.ts";
+import { buildDashboard } from "./dashboard.ts";
 import { buildDocs } from "./docs/site.ts";
 
 /** By the first segment of their paths. A browser that asks for `/` gets the first one. */
 const sites: Readonly<Record<string, () => Promise<Site>>> = {
+  ui: buildDashboard,
   docs: buildDocs,
 };
 

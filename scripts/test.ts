@@ -22,7 +22,7 @@ const quick = process.argv.includes("--quick");
 const total: Counts = { passed: 0, failed: 0, skipped: 0 };
 const failures: string[] = [];
 
-const checkNames = 5;
+const checkNames = 6;
 const failedChecks = await runChecks();
 total.failed += failedChecks.length;
 total.passed += checkNames - failedChecks.length;

@@ -80,6 +80,8 @@ const layers: Record<string, readonly string[]> = {
     "lib/base",
   ],
 
+  dashboard: ["control/scheduler", "api/client", "api", "lib/base"],
+
   app: ["*"],
   cli: [
     "app",
@@ -107,6 +109,7 @@ const edges: readonly string[] = [
   "api/client/edge.ts",
   "app/**",
   "cli/**",
+  "dashboard/browser/**",
   "lab/chaos/**",
   "lab/sim/{edge,run}.ts",
   "lib/base/{crc32,edge,reopen-listener}.ts",
@@ -215,7 +218,7 @@ describe("tidy", () => {
 
   test("there are no circular imports, except for the listed type imports", () => {
     const runTimeImports = (file: SourceFile) =>
-      marker
+      new Bun.Transpiler({ loader: loaderOf(file.path) })
         .scanImports(file.text)
         .filter(({ path, kind }) => path.startsWith(".") && kind === "import-statement")
         .map(({ path }) => posix.join(posix.dirname(file.path), path));
@@ -329,7 +332,7 @@ async function anchorsOf(path: string): Promise<readonly string[]> {
 
 async function readSources(): Promise<readonly SourceFile[]> {
   const files: SourceFile[] = [];
-  for (const pattern of ["src/**/*.ts", "cmd/**/*.ts", "test/**/*.ts", "bench/**/*.ts", "scripts/**/*.ts"]) {
+  for (const pattern of ["src/**/*.{ts,tsx}", "cmd/**/*.ts", "test/**/*.ts", "bench/**/*.ts", "scripts/**/*.ts"]) {
     for await (const path of new Glob(pattern).scan(".")) {
       const text = await Bun.file(path).text();
       files.push({ path, folder: folderOf(path), text, imports: importsOf(path, text) });
@@ -361,8 +364,12 @@ function folderOf(path: string): string {
   return candidates.find((folder) => folder in layers) ?? "";
 }
 
-function effectsOf({ text }: Pick<SourceFile, "text">): readonly string[] {
-  const code = marker.transformSync(text);
+function loaderOf(path: string): "ts" | "tsx" {
+  return path.endsWith(".tsx") ? "tsx" : "ts";
+}
+
+function effectsOf({ text, path = "" }: { readonly text: string; readonly path?: string }): readonly string[] {
+  const code = marker.transformSync(text, loaderOf(path));
   return ambient.flatMap(({ pattern, instead }) => {
     const found = code.match(pattern);
     return found ? [`${found[0].replace("ambient$", "")} (use ${instead})`] : [];

@@ -19,7 +19,7 @@ export interface Discovery {
 
 const aggregated = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-export async function discoverResources(client: Client, signal?: AbortSignal): Promise<Discovery> {
+export async function discoverResources(client: Pick<Client, "raw">, signal?: AbortSignal): Promise<Discovery> {
   const request = { headers: { Accept: aggregated }, ...(signal ? { signal } : {}) };
   const lists = await Promise.all(
     ["/api", "/apis"].map(async (path) => {

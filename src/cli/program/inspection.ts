@@ -14,6 +14,7 @@ export const inspectionCommands = [
   defineTop,
   defineHistory,
   definePlan,
+  defineDashboard,
 ];
 
 function defineLogs(program: AgentCommand, io: Io): void {
@@ -200,4 +201,19 @@ function definePlan(program: AgentCommand, io: Io): void {
     .connected()
     .examples("agent plan pod/web-1", "agent plan -f deployment.yaml", "agent plan --scale")
     .runs(async (words, options) => (await import("../commands/plan.ts")).plan(io, words, options));
+}
+
+function defineDashboard(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "dashboard",
+      "open the dashboard in a browser",
+      "Open the dashboard in a browser, signed in as the user of the kubeconfig. The command serves it on 127.0.0.1 " +
+        "until it is interrupted. The browser never gets the credentials of the kubeconfig.",
+    )
+    .option("--port <port>", "port on 127.0.0.1 (default: a free one)")
+    .option("--no-open", "only print the link")
+    .connected()
+    .examples("agent dashboard", "agent dashboard -n shop", "agent dashboard --port 8001 --no-open")
+    .runs(async (_words, options) => (await import("../commands/dashboard.ts")).dashboard(io, options));
 }

@@ -1,0 +1,38 @@
+/**
+ * Makes the pictures of docs/dashboard.md, in light and dark, from the cluster of the dashboard's tests. It waits first, so
+ * that the charts have a history.
+ *
+ *   bun scripts/build.ts && bun scripts/dashboard-screenshots.ts [--minutes 10]        needs root
+ */
+import { enterOwnNetwork } from "../bench/support/agent.ts";
+import { numberFlag } from "../bench/support/flags.ts";
+import { launchBrowser } from "../test/support/browser.ts";
+import { ensureTool } from "./tools.ts";
+
+const [chromium, kubectl] = await Promise.all([ensureTool("chromium"), ensureTool("kubectl"), ensureTool("busybox")]);
+Object.assign(process.env, { KUBUN_KUBECTL: kubectl, KUBUN_E2E: "1" });
+await enterOwnNetwork();
+const { goTo, startCommand, startShop, visit } = await import("../test/e2e/dashboard/sample.ts");
+
+/** The address of each picture, and an element that appears last. */
+const pictures = {
+  overview: ["", "canvas"],
+  workload: ["objects/deployments.apps/shop/web?namespace=shop", "canvas"],
+  network: ["network?namespace=shop", "table"],
+} as const;
+
+await using cluster = await startShop();
+await cluster.must(["-n", "shop", "rollout", "restart", "deploy/web"]);
+await Bun.sleep(numberFlag("--minutes", 10) * 60_000);
+await using browser = await launchBrowser(chromium);
+await using command = await startCommand(cluster.kubeconfig);
+const { page } = await visit(browser, command.link, { viewport: { width: 1200, height: 860 } });
+for (const [name, [path, last]] of Object.entries(pictures)) {
+  await goTo(page, path);
+  await page.locator(last).first().waitFor();
+  for (const colorScheme of ["light", "dark"] as const) {
+    await page.emulateMedia({ colorScheme });
+    await Bun.sleep(2_000);
+    await page.screenshot({ path: `docs/dashboard/${name}${colorScheme === "dark" ? "-dark" : ""}.png` });
+  }
+}

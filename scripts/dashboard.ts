@@ -1,0 +1,92 @@
+/** Bundles src/dashboard for browsers. scripts/sites.ts puts the result into the binary. */
+import { basename, dirname, resolve } from "node:path";
+import type { BuildConfig, BunPlugin } from "bun";
+import type { Site } from "../src/lib/sites/index.ts";
+
+const sources = resolve(import.meta.dir, "../src");
+const assets = "/ui/assets/";
+
+/** Nothing is loaded from or sent to another host. CodeMirror and xterm.js add style elements. */
+const contentSecurityPolicy = [
+  ...["default-src 'none'", "script-src 'self'", "connect-src 'self'", "img-src 'self' data:"],
+  ...["style-src 'self' 'unsafe-inline'", "base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
+].join("; ");
+
+export async function buildDashboard(): Promise<Site> {
+  // As a chunk of the page, the worker's many modules of src/api would be part of the first download.
+  const worker = await bundle("object/placement-worker.ts");
+  const define = { PLACEMENT_WORKER: JSON.stringify(assets + worker.entry) };
+  const [page, styles] = await Promise.all([
+    bundle("main.tsx", { splitting: true, define }),
+    bundle("styles/index.css"),
+  ]);
+  const files = [worker, page, styles].flatMap((each) =>
+    [...each.files].map(([name, text]) => [`assets/${name}`, text] as const),
+  );
+  return {
+    files: new Map([["index.html", indexPage(firstChunks(page), styles.entry)], ...files]),
+    contentSecurityPolicy,
+    fallback: { file: "index.html", status: 200 },
+  };
+}
+
+interface Bundle {
+  readonly entry: string;
+  readonly files: ReadonlyMap<string, string>;
+}
+
+async function bundle(entry: string, options: Partial<BuildConfig> = {}): Promise<Bundle> {
+  const { outputs } = await Bun.build({
+    entrypoints: [resolve(sources, "dashboard/browser", entry)],
+    ...{ target: "browser", minify: true, plugins: [onlyWhatIsUsed] },
+    jsx: { runtime: "automatic", importSource: "preact", development: false },
+    naming: { entry: "[name]-[hash].[ext]", chunk: "[name]-[hash].[ext]" },
+    ...options,
+  });
+  const files = await Promise.all(outputs.map(async (each) => [basename(each.path), await each.text()] as const));
+  return { entry: files[0]![0], files: new Map(files) };
+}
+
+/**
+ * Index files of other rooms name all kinds, and files that need a server. No module there does anything when it is
+ * imported, so the bundler may drop those whose exports are not used.
+ */
+const onlyWhatIsUsed: BunPlugin = {
+  name: "only what is used",
+  setup(build) {
+    build.onResolve({ filter: /^(node|bun):/ }, ({ path }) => ({ path, external: true, sideEffects: false }));
+    build.onResolve({ filter: /^\..*\.ts$/ }, ({ importer, path }) => {
+      const target = resolve(dirname(importer), path);
+      return target.startsWith(`${sources}/dashboard/`) ? undefined : { path: target, sideEffects: false };
+    });
+  },
+};
+
+/** The entry and all that it imports at once. */
+function firstChunks({ entry, files }: Bundle): readonly string[] {
+  const chunks = new Set([entry]);
+  for (const name of chunks) {
+    const imports = new Bun.Transpiler({ loader: "js" }).scanImports(files.get(name)!);
+    for (const { kind, path } of imports) if (kind === "import-statement") chunks.add(basename(path));
+  }
+  return [...chunks];
+}
+
+const icon =
+  `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24"><rect width="24" height="24" rx="7" fill="#4a48d4"/>` +
+  `<path d="M8.5 6v12M16 9l-7.5 5M11.5 12.2 16.5 18" stroke="#fff" stroke-width="2.2" stroke-linecap="round"/></svg>`;
+
+function indexPage([script, ...chunks]: readonly string[], styles: string): string {
+  return `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>kubun</title>
+<link rel="icon" href="data:image/svg+xml,${encodeURIComponent(icon)}">
+<link rel="stylesheet" href="${assets}${styles}">
+${chunks.map((name) => `<link rel="modulepreload" href="${assets}${name}">\n`).join("")}<script type="module" src="${assets}${script}"></script>
+<div id="app"></div>
+<noscript>The dashboard needs JavaScript.</noscript>
+</html>
+`;
+}

@@ -1,0 +1,152 @@
+/**
+ * The server of `agent dashboard`. It forwards the requests of signed-in browsers to the API server, with the credentials
+ * of the kubeconfig (docs/decisions/0068-dashboard-sign-in.md).
+ */
+import { randomBytes } from "node:crypto";
+import type { Server, ServerWebSocket } from "bun";
+import { createHttpsTransport } from "../../api/client/edge.ts";
+import type { HttpsTransportOptions, Transport } from "../../api/client/index.ts";
+import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauthorized } from "../../api/index.ts";
+import { errorMessage } from "../../lib/base/index.ts";
+import { openWebSocket, UpgradeRefused, type WebSocketConnection } from "../connection/websocket.ts";
+import { SignIns } from "./sign-ins.ts";
+
+export interface LocalServerOptions {
+  /** `https://host:port` of the API server. */
+  readonly server: string;
+  readonly credentials: HttpsTransportOptions;
+  /** 0: a free one. */
+  readonly port: number;
+  /** Called when a link is used for the second time. */
+  readonly onReuse: () => void;
+}
+
+export interface LocalServer extends AsyncDisposable {
+  readonly port: number;
+  /** An address that signs in one browser. The code is in the fragment, which browsers send to no server. */
+  newLink(namespace?: string): string;
+}
+
+interface Relay {
+  readonly upstream: WebSocketConnection;
+  drained?: () => void;
+}
+
+/** Other names can be those of an attacker whose DNS server answers with 127.0.0.1. */
+const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
+const publicPaths = /^\/(ui|docs)(\/|$)/;
+const forwardedHeaders = ["accept", "content-type", "if-none-match", "user-agent"];
+/** `fetch` has decompressed the body. Cookies would reach all other servers on 127.0.0.1. */
+const droppedHeaders = ["content-encoding", "content-length", "transfer-encoding", "connection", "set-cookie"];
+const bodyBytesMax = 4 * 1024 * 1024;
+
+export function startLocalServer(options: LocalServerOptions): LocalServer {
+  const signIns = new SignIns({
+    randomText: () => randomBytes(24).toString("base64url"),
+    hash: (text) => Bun.SHA256.hash(text, "hex"),
+  });
+  const { cert: _cert, key: _key, token: _token, ...trust } = options.credentials;
+  const [asNobody, asUser] = [createHttpsTransport(trust), createHttpsTransport(options.credentials)];
+  const base = options.server.replace(/\/+$/, "");
+
+  async function respond(request: Request, server: Server<Relay>): Promise<Response | undefined> {
+    if (!ownHosts.test(request.headers.get("host") ?? "")) return refusal(badRequest("use the address 127.0.0.1"));
+    const { pathname, search } = new URL(request.url);
+    const target = base + pathname + search;
+    if (pathname === "/") return Response.redirect("/ui/");
+    if (pathname === "/session" && request.method === "POST") return redeem(await request.text());
+    if (publicPaths.test(pathname) && request.method === "GET") return forward(asNobody, target, request);
+
+    const { token, protocols } = offeredProtocols(request.headers.get("sec-websocket-protocol"));
+    const secret = token ?? /^Bearer (\S+)$/.exec(request.headers.get("authorization") ?? "")?.[1] ?? "";
+    const signedOut = signIns.admit(secret);
+    if (signedOut === undefined) return refusal(unauthorized('open a link of "agent dashboard" to sign in'));
+    if (pathname === "/session" && request.method === "DELETE") {
+      signIns.signOut(secret);
+      return new Response(null, { status: 204 });
+    }
+    if (token === undefined) return forward(asUser, target, request, signedOut);
+
+    const [protocol = ""] = protocols;
+    const upstream = await openWebSocket({
+      url: target,
+      protocol,
+      credentials: options.credentials,
+      signal: signedOut,
+    });
+    const headers = { "Sec-WebSocket-Protocol": protocol };
+    if (server.upgrade(request, { headers, data: { upstream } })) return undefined;
+    upstream.close();
+    return refusal(badRequest("the request is not a WebSocket handshake"));
+  }
+
+  function redeem(code: string): Response {
+    const redemption = signIns.redeem(code, Date.now());
+    if (redemption.type === "signedIn") return Response.json({ secret: redemption.secret });
+    if (redemption.type === "reused") options.onReuse();
+    return refusal(unauthorized("the link has expired or was used before"));
+  }
+
+  const listener = Bun.serve<Relay>({
+    hostname: "127.0.0.1",
+    port: options.port,
+    idleTimeout: 0,
+    maxRequestBodySize: bodyBytesMax,
+    fetch: (request, server) => respond(request, server).catch((error: unknown) => failure(error, base)),
+    websocket: {
+      maxPayloadLength: bodyBytesMax,
+      open: (socket) => void relay(socket),
+      message: ({ data }, message) => void data.upstream.send(Buffer.from(message)),
+      drain: ({ data }) => data.drained?.(),
+      close({ data }) {
+        data.upstream.close();
+        data.drained?.();
+      },
+    },
+  });
+  const port = listener.port!;
+  return {
+    port,
+    newLink: (namespace) =>
+      `http://127.0.0.1:${port}/ui/${namespace ? `?namespace=${encodeURIComponent(namespace)}` : ""}` +
+      `#code=${signIns.issue(Date.now())}`,
+    [Symbol.asyncDispose]: () => listener.stop(true),
+  };
+}
+
+async function forward(transport: Transport, url: string, request: Request, signedOut?: AbortSignal) {
+  const { method } = request;
+  const answer = await transport(
+    new Request(url, {
+      method,
+      headers: [...request.headers].filter(([name]) => forwardedHeaders.includes(name)),
+      body: method === "GET" || method === "HEAD" ? undefined : await request.bytes(),
+      // A tenant's server behind `pods/proxy` could redirect to any address, which would get the credentials.
+      redirect: "manual",
+      signal: signedOut ? AbortSignal.any([request.signal, signedOut]) : request.signal,
+    }),
+  );
+  const headers = [...answer.headers].filter(([name]) => !droppedHeaders.includes(name));
+  // A navigation has no secret, so it must not find an answer in the browser's cache.
+  if (signedOut) headers.push(["cache-control", "no-store"]);
+  return new Response(answer.body, { status: answer.status, headers });
+}
+
+/** Reads from the API server only as fast as the browser takes messages. */
+async function relay(socket: ServerWebSocket<Relay>): Promise<void> {
+  try {
+    for await (const message of socket.data.upstream.messages) {
+      if (socket.send(message) === -1) await new Promise<void>((resolve) => (socket.data.drained = resolve));
+    }
+    socket.close();
+  } catch {
+    socket.close(1011, "the connection to the API server broke");
+  }
+}
+
+function failure(error: unknown, server: string): Response {
+  if (error instanceof UpgradeRefused) return new Response(error.body, { status: Math.max(error.status, 400) });
+  return refusal(serviceUnavailable(`${server} does not answer: ${errorMessage(error)}`));
+}
+
+const refusal = ({ status, code }: ApiError): Response => Response.json(status, { status: code });

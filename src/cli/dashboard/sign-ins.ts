@@ -1,0 +1,62 @@
+/** The links of `agent dashboard` and the browsers that have used them. Pure. */
+
+export const codeLifeMs = 10 * 60_000;
+
+export type Redemption =
+  | { readonly type: "signedIn"; readonly secret: string }
+  /** The code was used before, perhaps by a thief. The browser that used it is signed out. */
+  | { readonly type: "reused" }
+  | { readonly type: "unknown" };
+
+export interface SignInsOptions {
+  /** Returns a new text that cannot be guessed. */
+  readonly randomText: () => string;
+  /** Codes and secrets are looked up by their hash, so that the time of a comparison tells nothing about them. */
+  readonly hash: (text: string) => string;
+}
+
+export class SignIns {
+  readonly #options: SignInsOptions;
+  readonly #codes = new Map<string, { readonly endMs: number; secretHash?: string }>();
+  /** The signal ends the streams of a browser when it is signed out. */
+  readonly #browsers = new Map<string, AbortController>();
+
+  constructor(options: SignInsOptions) {
+    this.#options = options;
+  }
+
+  /** A code for one link. */
+  issue(nowMs: number): string {
+    const code = this.#options.randomText();
+    this.#codes.set(this.#options.hash(code), { endMs: nowMs + codeLifeMs });
+    return code;
+  }
+
+  redeem(code: string, nowMs: number): Redemption {
+    const { hash, randomText } = this.#options;
+    const issued = this.#codes.get(hash(code));
+    if (issued?.secretHash !== undefined) {
+      this.#end(issued.secretHash);
+      return { type: "reused" };
+    }
+    if (issued === undefined || nowMs >= issued.endMs) return { type: "unknown" };
+    const secret = randomText();
+    issued.secretHash = hash(secret);
+    this.#browsers.set(issued.secretHash, new AbortController());
+    return { type: "signedIn", secret };
+  }
+
+  /** Undefined if no browser has this secret. Otherwise a signal that aborts when it is signed out. */
+  admit(secret: string): AbortSignal | undefined {
+    return this.#browsers.get(this.#options.hash(secret))?.signal;
+  }
+
+  signOut(secret: string): void {
+    this.#end(this.#options.hash(secret));
+  }
+
+  #end(secretHash: string): void {
+    this.#browsers.get(secretHash)?.abort();
+    this.#browsers.delete(secretHash);
+  }
+}

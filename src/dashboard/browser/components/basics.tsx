@@ -1,0 +1,266 @@
+/** The small parts of all pages. Their looks are in styles/components.css. */
+import type { ComponentChildren, ComponentType } from "preact";
+import { useEffect, useId, useState } from "preact/hooks";
+import { parseTime } from "../../../api/index.ts";
+import { roughDuration } from "../../model/format.ts";
+import type { Tone } from "../../model/summaries.ts";
+import { placeOfReference, type Reference } from "../state/discovery.ts";
+import { adjust, hrefOf, route, shownMs } from "../state/navigation.ts";
+import { describeError, language, t } from "../state/preferences.ts";
+import { Icon, type IconName } from "./icon.tsx";
+
+export interface Parent {
+  readonly children?: ComponentChildren;
+}
+
+export interface PageProps extends Parent {
+  readonly title: string;
+  readonly above?: ComponentChildren;
+  readonly beside?: ComponentChildren;
+  readonly actions?: ComponentChildren;
+  /** The last child takes the rest of the window and scrolls by itself. */
+  readonly isFull?: boolean;
+}
+
+export function Page({ title, above, beside, actions, isFull, children }: PageProps) {
+  useEffect(() => void (document.title = `${title} · kubun`), [title]);
+  return (
+    <div class={isFull ? "page full" : "page"}>
+      <div class="page-head">
+        <div class="page-title">
+          {above && <div class="above">{above}</div>}
+          <h1>{title}</h1>
+          {beside}
+        </div>
+        {actions && <div class="actions">{actions}</div>}
+      </div>
+      {children}
+    </div>
+  );
+}
+
+export function Card({
+  title,
+  aside,
+  children,
+}: Parent & { readonly title: string; readonly aside?: ComponentChildren }) {
+  return (
+    <section class="card">
+      <div class="card-head">
+        <h2>{title}</h2>
+        {aside}
+      </div>
+      {children}
+    </section>
+  );
+}
+
+export interface ButtonProps extends Parent {
+  readonly icon?: IconName;
+  /** The name of a button that shows only its icon. */
+  readonly label?: string;
+  readonly look?: "primary" | "danger" | "quiet";
+  readonly href?: string;
+  /** Absent, as is `href`: the button submits its form. */
+  readonly onClick?: () => unknown;
+  readonly isPressed?: boolean;
+  readonly isDisabled?: boolean;
+}
+
+export function Button({ icon, label, look, href, onClick, isPressed, isDisabled, children }: ButtonProps) {
+  const shared = { class: `button ${look ?? ""} ${children ? "" : "square"}`, "aria-label": label, title: label };
+  const content = [icon && <Icon name={icon} />, children];
+  if (href !== undefined)
+    return (
+      <a {...shared} href={href}>
+        {content}
+      </a>
+    );
+  return (
+    <button
+      {...shared}
+      type={onClick ? "button" : "submit"}
+      onClick={onClick && (() => onClick())}
+      aria-pressed={isPressed}
+      disabled={isDisabled}
+    >
+      {content}
+    </button>
+  );
+}
+
+export function Status({ tone, children }: Parent & { readonly tone: Tone }) {
+  return <span class={`status ${tone}`}>{children}</span>;
+}
+
+/** A bar for a share between 0 and 1, beside its text. */
+export function Meter({ share, children }: Parent & { readonly share: number }) {
+  const percent = Number.isFinite(share) ? Math.min(100, share * 100) : 0;
+  return (
+    <span class="meter">
+      <span class={`bar ${percent >= 90 ? "high" : ""}`}>
+        <span style={{ width: `${percent}%` }} />
+      </span>
+      {children}
+    </span>
+  );
+}
+
+export const formatMoment = (ms: number): string =>
+  new Date(ms).toLocaleString(language.peek(), { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
+
+/** `time` is RFC 3339 or milliseconds. `as` wraps the duration in words. */
+export function Age({
+  time,
+  as,
+}: {
+  readonly time: string | number | undefined;
+  readonly as?: (age: string) => string;
+}) {
+  const ms = typeof time === "number" ? time : parseTime(time);
+  if (ms === undefined) return null;
+  const [count, unit] = roughDuration(shownMs() - ms);
+  const age = `${count}${t.units[unit]}`;
+  // Formatting a date is slow, and lists have many.
+  const addTitle = ({ currentTarget }: Event) => ((currentTarget as HTMLElement).title = formatMoment(ms));
+  return (
+    <time dateTime={new Date(ms).toISOString()} onPointerEnter={addTitle}>
+      {as ? as(age) : age}
+    </time>
+  );
+}
+
+export function ObjectLink({ to, children = to.name }: Parent & { readonly to: Reference }) {
+  const place = placeOfReference(to);
+  return place ? <a href={hrefOf(place)}>{children}</a> : <span>{children}</span>;
+}
+
+export type Fact = readonly [name: string, value: ComponentChildren];
+
+/** Leaves out facts without a value. */
+export function Facts({ facts, isRow }: { readonly facts: readonly Fact[]; readonly isRow?: boolean }) {
+  const hasValue = ([, value]: Fact) => (Array.isArray(value) ? value.length > 0 : Boolean(value) || value === 0);
+  return (
+    <dl class={isRow ? "facts in-row" : "facts"}>
+      {facts.filter(hasValue).map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export const chips = (texts: readonly string[]) => texts.map((text) => <span class="chip">{text}</span>);
+
+export function Notice({ tone, children }: Parent & { readonly tone: Tone }) {
+  return (
+    <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
+      <Icon name={tone === "good" ? "fine" : tone === "busy" ? "warning" : "critical"} />
+      <div>{children}</div>
+    </div>
+  );
+}
+
+export function Failure({ error }: { readonly error: unknown }) {
+  return error ? <Notice tone="bad">{describeError(error)}</Notice> : null;
+}
+
+export function Empty({ children }: Parent) {
+  return <div class="empty">{children}</div>;
+}
+
+export function Loading() {
+  return (
+    <div class="empty loading" role="status">
+      {t.loading}
+    </div>
+  );
+}
+
+/** Its text is part of the address. The key `/` moves the focus to it. */
+export function Filter({ label = t.filter }: { readonly label?: string }) {
+  return (
+    <label class="filter">
+      <Icon name="search" />
+      <input
+        type="search"
+        data-filter
+        aria-label={label}
+        placeholder={label}
+        title={t.filterHint}
+        spellcheck={false}
+        value={route.value.filter}
+        onInput={({ currentTarget }) => adjust({ filter: currentTarget.value })}
+      />
+    </label>
+  );
+}
+
+export interface SelectProps<T> {
+  readonly label: string;
+  readonly value: T;
+  readonly options: readonly (readonly [value: T, text: string])[];
+  readonly onChange: (value: T) => void;
+}
+
+export function Select<T extends string | number>({ label, value, options, onChange }: SelectProps<T>) {
+  return (
+    <select
+      aria-label={label}
+      title={label}
+      value={value}
+      onChange={({ currentTarget }) => onChange(options[currentTarget.selectedIndex]![0])}
+    >
+      {options.map(([each, text]) => (
+        <option key={each} value={each}>
+          {text}
+        </option>
+      ))}
+    </select>
+  );
+}
+
+interface FieldProps {
+  readonly label: string;
+  readonly hint?: string | undefined;
+  /** Gets the attributes that connect the control with label and hint. */
+  readonly children: (attributes: { readonly id: string; readonly "aria-describedby"?: string }) => ComponentChildren;
+}
+
+export function Field({ label, hint, children }: FieldProps) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      {children({ id, ...(hint ? { "aria-describedby": `${id}-hint` } : {}) })}
+      {hint && <p id={`${id}-hint`}>{hint}</p>}
+    </div>
+  );
+}
+
+export function Command({ text }: { readonly text: string }) {
+  const [isCopied, setCopied] = useState(false);
+  const copy = () => navigator.clipboard.writeText(text).then(() => setCopied(true));
+  return (
+    <span class="command">
+      <code>{text}</code>
+      <Button look="quiet" icon={isCopied ? "check" : "copy"} label={isCopied ? t.copied : t.copy} onClick={copy} />
+    </span>
+  );
+}
+
+/** A component whose code is downloaded when it is first shown. */
+export function lazy<Props extends object>(load: () => Promise<ComponentType<Props>>): ComponentType<Props> {
+  let Loaded: ComponentType<Props> | undefined;
+  return (props) => {
+    const [outcome, setOutcome] = useState<"loaded" | "failed" | undefined>(undefined);
+    useEffect(() => {
+      const show = (component: ComponentType<Props>) => ((Loaded = component), setOutcome("loaded"));
+      if (!Loaded) load().then(show, () => setOutcome("failed"));
+    }, []);
+    if (Loaded) return <Loaded {...props} />;
+    return outcome === "failed" ? <Notice tone="bad">{t.partMissing}</Notice> : <Loading />;
+  };
+}

@@ -1,0 +1,148 @@
+/** Questions before a change, and messages after it. */
+import { signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { clock } from "../state/clock.ts";
+import { describeError, t } from "../state/preferences.ts";
+import { Button, Failure, Field, type Parent } from "./basics.tsx";
+import { Icon } from "./icon.tsx";
+
+interface ModalProps extends Parent {
+  readonly label: string;
+  readonly look?: "palette";
+  readonly onClose: () => void;
+}
+
+/** The browser keeps the focus inside, closes it at Escape, and returns the focus afterwards. */
+export function Modal({ label, look, onClose, children }: ModalProps) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const element = dialog.current!;
+    element.showModal();
+    element.querySelector("input")?.select();
+    return () => element.close();
+  }, []);
+  const onPointerDown = ({ target }: Event) => target === dialog.current && onClose();
+  return (
+    <dialog ref={dialog} class={look} aria-label={label} onCancel={onClose} onPointerDown={onPointerDown}>
+      {children}
+    </dialog>
+  );
+}
+
+export interface Question {
+  readonly title: string;
+  readonly text?: ComponentChildren;
+  readonly fields?: readonly { readonly name: string; readonly label: string; readonly value: string | number }[];
+  /** The text of the button that confirms. */
+  readonly verb: string;
+  readonly isDangerous?: boolean;
+  /** Gets the fields by name and resolves with the message of success. If it rejects, the question stays open. */
+  readonly act: (values: Readonly<Record<string, string>>) => Promise<string>;
+}
+
+const question = signal<Question | undefined>(undefined);
+
+export const ask = (next: Question): void => void (question.value = next);
+
+export function Questions() {
+  return question.value ? <QuestionDialog {...question.value} /> : null;
+}
+
+function QuestionDialog({ title, text, fields = [], verb, isDangerous, act }: Question) {
+  const close = () => (question.value = undefined);
+  const { submit, isBusy, error } = useSubmit(async (values) => {
+    tell(await act(values));
+    close();
+  });
+  return (
+    <Modal label={title} onClose={close}>
+      <form class="form" onSubmit={submit}>
+        <h2>{title}</h2>
+        {text && <div class="muted">{text}</div>}
+        {fields.map(({ name, label, value }) => (
+          <Field key={name} label={label}>
+            {(ids) =>
+              typeof value === "number" ? (
+                <input {...ids} name={name} defaultValue={value} required type="number" min={0} />
+              ) : (
+                <input {...ids} name={name} defaultValue={value} required spellcheck={false} />
+              )
+            }
+          </Field>
+        ))}
+        <Failure error={error} />
+        <div class="actions end">
+          <Button onClick={close}>{t.cancel}</Button>
+          <Button look={isDangerous ? "danger" : "primary"} isDisabled={isBusy}>
+            {verb}
+          </Button>
+        </div>
+      </form>
+    </Modal>
+  );
+}
+
+/** Runs work one at a time, and keeps its error. */
+export function useWork() {
+  const [state, setState] = useState<{ readonly isBusy: boolean; readonly error?: unknown }>({ isBusy: false });
+  const run = (work: () => Promise<unknown>) => {
+    if (state.isBusy) return;
+    setState({ isBusy: true });
+    work().then(
+      () => setState({ isBusy: false }),
+      (error: unknown) => setState({ isBusy: false, error }),
+    );
+  };
+  return { ...state, run };
+}
+
+/** `act` gets the fields of the form by their names. */
+export function useSubmit(act: (values: Readonly<Record<string, string>>) => Promise<unknown>) {
+  const { run, ...state } = useWork();
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    const values = Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement));
+    run(() => act(values as Record<string, string>));
+  };
+  return { ...state, submit };
+}
+
+interface Message {
+  readonly text: string;
+  readonly isError: boolean;
+}
+
+const messages = signal<readonly Message[]>([]);
+const dismiss = (message: Message) => (messages.value = messages.value.filter((each) => each !== message));
+
+/** Errors stay until they are dismissed. */
+export function tell(text: string, isError = false): void {
+  const message = { text, isError };
+  messages.value = [...messages.value.slice(-2), message];
+  if (!isError) clock.after(5_000, () => dismiss(message));
+}
+
+/** Shows the error of `work`, or the message with which it resolves. */
+export async function attempt(work: Promise<string | void> | void): Promise<void> {
+  try {
+    const message = await work;
+    if (message) tell(message);
+  } catch (error) {
+    tell(describeError(error), true);
+  }
+}
+
+export function Messages() {
+  return (
+    <div class="toasts" role="status">
+      {messages.value.map((message) => (
+        <div key={message} class={`toast ${message.isError ? "bad" : "good"}`}>
+          <Icon name={message.isError ? "critical" : "fine"} />
+          <span>{message.text}</span>
+          <Button look="quiet" icon="close" label={t.close} onClick={() => dismiss(message)} />
+        </div>
+      ))}
+    </div>
+  );
+}

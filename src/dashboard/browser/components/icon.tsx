@@ -1,0 +1,94 @@
+/** The icons, from Lucide. They only decorate: a text always says the same. */
+import {
+  ArrowDown,
+  ArrowUp,
+  BookOpen,
+  Boxes,
+  Check,
+  ChevronRight,
+  CircleAlert,
+  CircleCheck,
+  Copy,
+  Database,
+  Download,
+  ExternalLink,
+  FileText,
+  Globe,
+  HeartPulse,
+  History,
+  KeyRound,
+  Layers,
+  LayoutGrid,
+  LogOut,
+  Menu,
+  Moon,
+  Package,
+  Pause,
+  Pencil,
+  Play,
+  Plus,
+  Radio,
+  Rocket,
+  RotateCw,
+  Scaling,
+  ScrollText,
+  Search,
+  Server,
+  Share2,
+  SquareTerminal,
+  Sun,
+  Trash2,
+  TriangleAlert,
+  Undo2,
+  Vote,
+  Waypoints,
+  X,
+  Ban,
+  Eye,
+} from "lucide";
+import { h } from "preact";
+
+const icons = {
+  ...{ overview: HeartPulse, workloads: Layers, pods: Boxes, nodes: Server, events: Radio, network: Waypoints },
+  ...{ services: Share2, ingresses: Globe, configMaps: FileText, secrets: KeyRound, storage: Database, members: Vote },
+  ...{ kinds: LayoutGrid, docs: BookOpen, search: Search, history: History, menu: Menu, light: Sun, dark: Moon },
+  ...{
+    signOut: LogOut,
+    deploy: Rocket,
+    create: Plus,
+    logs: ScrollText,
+    terminal: SquareTerminal,
+    yaml: Pencil,
+    image: Package,
+  },
+  ...{ restart: RotateCw, scale: Scaling, pause: Pause, resume: Play, rollback: Undo2, delete: Trash2, cordon: Ban },
+  ...{
+    critical: CircleAlert,
+    warning: TriangleAlert,
+    fine: CircleCheck,
+    check: Check,
+    close: X,
+    copy: Copy,
+    show: Eye,
+  },
+  ...{ download: Download, external: ExternalLink, next: ChevronRight, up: ArrowUp, down: ArrowDown },
+};
+
+export type IconName = keyof typeof icons;
+
+export function Icon({ name }: { readonly name: IconName }) {
+  return (
+    <svg class="icon" viewBox="0 0 24 24" aria-hidden="true">
+      {icons[name].map(([tag, attributes]) => h(tag, attributes))}
+    </svg>
+  );
+}
+
+export function Logo() {
+  return (
+    <svg class="logo" viewBox="0 0 24 24" aria-hidden="true">
+      <rect width="24" height="24" rx="7" />
+      <path d="M8.5 6v12M16 9l-7.5 5M11.5 12.2 16.5 18" />
+    </svg>
+  );
+}

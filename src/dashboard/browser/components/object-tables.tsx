@@ -1,0 +1,148 @@
+/** The tables of pods and of Events, which several pages show. */
+import { useMemo } from "preact/hooks";
+import { keyOf, type KubeObject } from "../../../api/index.ts";
+import type { Event, Pod } from "../../../api/types/core.v1.ts";
+import { matcherOf, perObject } from "../../model/filter.ts";
+import { formatBytes, formatCores } from "../../model/format.ts";
+import type { ListState } from "../../model/live-list.ts";
+import { known } from "../../model/resources.ts";
+import { lastSeenMs, podState } from "../../model/summaries.ts";
+import type { Amounts } from "../../model/usage.ts";
+import { placeOfReference } from "../state/discovery.ts";
+import type { Measurements } from "../state/measurements.ts";
+import { hrefOf, isPast, placeOf, route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { Age, Status } from "./basics.tsx";
+import { type Column, Table, type TableProps } from "./table.tsx";
+
+/** The rows that match the page's filter. `textOf` returns lower case. */
+export function useFiltered<T>(rows: readonly T[], textOf: (row: T) => string): readonly T[] {
+  const { filter } = route.value;
+  return useMemo(() => {
+    const matches = matcherOf(filter);
+    return filter === "" ? rows : rows.filter((row) => matches(textOf(row)));
+  }, [rows, filter]);
+}
+
+export function Count({ shown, all }: { readonly shown: number; readonly all: number }) {
+  return <span class="count">{shown === all ? all.toLocaleString() : t.someOf(shown, all)}</span>;
+}
+
+export const nameColumn = (): Column<KubeObject> => ({
+  title: t.name,
+  width: 3,
+  isEssential: true,
+  value: ({ metadata }) => metadata.name,
+});
+
+export const namespaceColumn = (): Column<KubeObject> => ({
+  title: t.namespace,
+  width: 120,
+  value: ({ metadata }) => metadata.namespace,
+});
+
+export const ageColumn = (): Column<KubeObject> => ({
+  ...{ title: t.age, width: 76, isDescending: true, value: ({ metadata }) => metadata.creationTimestamp },
+  cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
+});
+
+function usageColumn(field: keyof Amounts, measurements: Measurements): Column<Pod> {
+  const [title, format, width] = field === "cores" ? [t.cpu, formatCores, 76] : [t.memory, formatBytes, 96];
+  const value = (pod: Pod) => measurements.get(keyOf(pod))?.[field];
+  return {
+    title,
+    width,
+    isDescending: true,
+    value,
+    cell: (pod) => (value(pod) === undefined ? "" : format(value(pod)!)),
+  };
+}
+
+interface PodTableProps {
+  readonly list: ListState<Pod>;
+  readonly rows?: readonly Pod[];
+  readonly measurements: Measurements;
+  readonly actionsOf?: TableProps<Pod>["actionsOf"];
+  readonly without?: "namespace" | "node" | undefined;
+}
+
+export function PodTable({ list, rows = list.items, measurements, actionsOf, without }: PodTableProps) {
+  const columns = useMemo(
+    (): readonly Column<Pod>[] => [
+      nameColumn(),
+      ...(without === "namespace" ? [] : [namespaceColumn()]),
+      {
+        ...{ title: t.status, width: 164, isEssential: true, value: (pod) => podState(pod).status },
+        cell: (pod) => <Status tone={podState(pod).tone}>{podState(pod).status}</Status>,
+      },
+      { title: t.ready, width: 72, value: (pod) => podState(pod).ready },
+      { title: t.restarts, width: 88, isDescending: true, value: (pod) => podState(pod).restarts },
+      ...(isPast.value ? [] : [usageColumn("cores", measurements), usageColumn("bytes", measurements)]),
+      ...(without === "node" ? [] : [{ title: t.node, width: 1.2, value: (pod: Pod) => pod.spec?.nodeName }]),
+      ageColumn(),
+    ],
+    [measurements, without, isPast.value],
+  );
+  return (
+    <Table
+      label={t.pods}
+      {...{ columns, rows, keyOf, actionsOf }}
+      state={list}
+      hrefOf={({ metadata }) => hrefOf(placeOf(known.pods, metadata))}
+    />
+  );
+}
+
+export const eventText = perObject(({ metadata, type, reason, message, involvedObject: { kind, name } }: Event) =>
+  `${metadata.namespace} ${type} ${reason} ${kind}/${name} ${message}`.toLowerCase(),
+);
+
+interface EventTableProps {
+  readonly list: ListState<Event>;
+  readonly rows?: readonly Event[];
+  /** All Events are about the object of the page. */
+  readonly isOfOne?: boolean;
+}
+
+export function EventTable({ list, rows = list.items, isOfOne }: EventTableProps) {
+  const columns = useMemo(
+    (): readonly Column<Event>[] => [
+      ...(isOfOne
+        ? []
+        : [{ title: t.object, width: 2.2, value: ({ involvedObject: { kind, name } }: Event) => `${kind}/${name}` }]),
+      {
+        ...{ title: t.reason, width: 180, isEssential: true, value: ({ reason }) => reason },
+        cell: ({ type, reason }) => (
+          <Status tone={type === "Warning" ? "busy" : "idle"}>
+            {type === "Warning" && <span class="hidden">{t.severities.warning} </span>}
+            {reason}
+          </Status>
+        ),
+      },
+      { title: t.message, width: 5, isEssential: true, value: ({ message }) => message },
+      { title: t.times, width: 76, isDescending: true, value: ({ series, count }) => series?.count ?? count ?? 1 },
+      {
+        title: t.lastSeen,
+        width: 100,
+        isDescending: true,
+        value: lastSeenMs,
+        cell: (event) => <Age time={lastSeenMs(event)} />,
+      },
+    ],
+    [isOfOne],
+  );
+  const hrefOfEvent = (event: Event) => {
+    const place = isOfOne ? placeOf(known.events, event.metadata) : placeOfReference(event.involvedObject);
+    return place && hrefOf(place);
+  };
+  return (
+    <Table
+      label={t.events}
+      {...{ columns, rows, keyOf }}
+      state={list}
+      sortBy={columns.length - 1}
+      hrefOf={hrefOfEvent}
+      empty={t.noEvents}
+    />
+  );
+}

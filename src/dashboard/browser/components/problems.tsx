@@ -1,0 +1,85 @@
+/** What is wrong, since when, and what to do. */
+import { useState } from "preact/hooks";
+import { explainProblem, type Problem, type ProblemCode } from "../../../api/problems/index.ts";
+import { placeOfReference } from "../state/discovery.ts";
+import { hrefOf, isPast } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { Age, Button, Command, ObjectLink } from "./basics.tsx";
+import { Icon } from "./icon.tsx";
+
+const shownAtFirst = 20;
+const explainedByLogs: readonly ProblemCode[] = [
+  "PodCrashing",
+  "PodExiting",
+  "PodOutOfMemory",
+  "PodFailed",
+  "PodNotReady",
+  "JobFailed",
+];
+
+export function ProblemList({ problems }: { readonly problems: readonly Problem[] }) {
+  const [count, setCount] = useState(shownAtFirst);
+  if (problems.length === 0) return null;
+  return (
+    <>
+      <ul class="problems" aria-label={t.problems}>
+        {problems.slice(0, count).map((problem) => (
+          <ProblemItem key={problem.id} problem={problem} />
+        ))}
+      </ul>
+      {problems.length > count && (
+        <div>
+          <Button onClick={() => setCount(count * 2)}>{t.showMore(problems.length - count)}</Button>
+        </div>
+      )}
+    </>
+  );
+}
+
+function ProblemItem({ problem }: { readonly problem: Problem }) {
+  const { severity, object, since, detail, pods, command, code } = problem;
+  const { what, remedy } = explainProblem(problem, t.problemTexts);
+  const pod = pods && placeOfReference({ kind: "Pod", namespace: object.namespace, name: pods.names[0] });
+  return (
+    <li class={severity === "critical" ? "bad" : "busy"}>
+      <Icon name={severity} />
+      <div class="problem">
+        <div class="problem-head">
+          <span class="hidden">{t.severities[severity]}</span>
+          <ObjectLink to={object} />
+          <span class="muted">
+            {[object.kind, object.namespace, pods && object.kind !== "Pod" && t.podCount(pods.count)]
+              .filter(Boolean)
+              .join(" · ")}
+          </span>
+          <span class="muted since">
+            <Age time={since} as={t.since} />
+          </span>
+        </div>
+        <p>
+          {what} <span class="muted">{remedy}</span>
+        </p>
+        {detail && (
+          <p class="detail" lang="en">
+            {detail}
+          </p>
+        )}
+        {!isPast.value && (
+          <div class="actions">
+            {pod && explainedByLogs.includes(code) && (
+              <Button icon="logs" href={hrefOf({ ...pod, tab: "logs" })}>
+                {t.tabs.logs}
+              </Button>
+            )}
+            {pod && code === "PodUnschedulable" && (
+              <Button icon="nodes" href={hrefOf(pod)}>
+                {t.nodeByNode}
+              </Button>
+            )}
+            {command && <Command text={command} />}
+          </div>
+        )}
+      </div>
+    </li>
+  );
+}

@@ -1,0 +1,210 @@
+/** The table of all lists: sortable, as fast with 10,000 rows as with ten, and one stop for the Tab key. */
+import { Component, type ComponentChildren } from "preact";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { sortedBy, type SortValue } from "../../model/filter.ts";
+import type { ListState } from "../../model/live-list.ts";
+import { t } from "../state/preferences.ts";
+import { Empty, Failure, Loading } from "./basics.tsx";
+import { Icon } from "./icon.tsx";
+import { useWindow } from "./window.ts";
+
+export interface Column<T> {
+  readonly title: string;
+  /** For sorting, and the content of the cell unless there is `cell`. */
+  readonly value?: (row: T) => SortValue;
+  readonly cell?: (row: T) => ComponentChildren;
+  /** Below 20, a share of the free width; otherwise pixels. */
+  readonly width: number;
+  /** Phones show only the essential columns. */
+  readonly isEssential?: boolean;
+  /** The largest value comes first. */
+  readonly isDescending?: boolean;
+}
+
+export interface TableProps<T> {
+  readonly label: string;
+  /** Rows are drawn again when they or this array change. */
+  readonly columns: readonly Column<T>[];
+  readonly rows: readonly T[];
+  readonly keyOf: (row: T) => string;
+  /** Makes the first cell a link. */
+  readonly hrefOf?: (row: T) => string | undefined;
+  /** Buttons for the row that has the pointer or the focus. */
+  readonly actionsOf?: ((row: T) => ComponentChildren) | undefined;
+  /** The index of the column. Default: the first. */
+  readonly sortBy?: number;
+  readonly state?: Omit<ListState<unknown>, "items">;
+  readonly empty?: ComponentChildren;
+}
+
+/** As `--row` in tokens.css. */
+const rowHeight = 40;
+const freeWidthMin = 46;
+
+export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortBy = 0, state, empty }: TableProps<T>) {
+  const [order, setOrder] = useState({ title: columns[sortBy]?.title, isReversed: false });
+  const sorting = columns.find(({ title }) => title === order.title) ?? columns[sortBy];
+  const isDescending = Boolean(sorting?.isDescending) !== order.isReversed;
+  const sorted = useMemo(
+    () => (sorting?.value ? sortedBy(rows, sorting.value, isDescending) : rows),
+    [rows, sorting, isDescending],
+  );
+  const { scroller, first, end } = useWindow(sorted.length, rowHeight);
+  const keys = useRowKeys(scroller, sorted.length);
+  const active = keys.active >= first && keys.active < end ? keys.active : first;
+  const sortOn = (title: string) => setOrder({ title, isReversed: title === sorting?.title && !order.isReversed });
+  return (
+    <div class="table" ref={scroller} style={widthsOf(columns)} onKeyDown={keys.onKeyDown} onFocusIn={keys.onFocus}>
+      <div
+        role="table"
+        aria-label={label}
+        aria-rowcount={sorted.length + 1}
+        aria-busy={state?.isComplete === false && !state.error}
+      >
+        <div role="row" class="row head" aria-rowindex={1}>
+          {columns.map((column) => (
+            <div
+              role="columnheader"
+              class={classOf(column)}
+              aria-sort={column !== sorting ? undefined : isDescending ? "descending" : "ascending"}
+            >
+              {column.value ? (
+                <button type="button" onClick={() => sortOn(column.title)}>
+                  {column.title}
+                  {column === sorting && <Icon name={isDescending ? "down" : "up"} />}
+                </button>
+              ) : (
+                column.title
+              )}
+            </div>
+          ))}
+        </div>
+        {sorted.length > 0 && (
+          <div role="rowgroup" class="rows" style={{ height: `${sorted.length * rowHeight}px` }}>
+            {sorted.slice(first, end).map((row, at) => (
+              <Row
+                key={keyOf(row)}
+                {...{ row, columns, actionsOf }}
+                href={hrefOf?.(row)}
+                index={first + at}
+                isActive={first + at === active}
+              />
+            ))}
+          </div>
+        )}
+      </div>
+      {sorted.length === 0 &&
+        (state?.error ? (
+          <Failure error={state.error} />
+        ) : state?.isComplete === false ? (
+          <Loading />
+        ) : (
+          <Empty>{empty ?? t.nothingHere}</Empty>
+        ))}
+    </div>
+  );
+}
+
+const classOf = ({ isEssential }: Column<never>) => (isEssential ? "cell" : "cell minor");
+
+function widthsOf(columns: readonly Column<never>[]) {
+  const track = ({ width }: Column<never>) => (width < 20 ? `minmax(0, ${width}fr)` : `${width}px`);
+  const least = columns.reduce((sum, { width }) => sum + (width < 20 ? width * freeWidthMin : width), 0);
+  return {
+    "--columns": columns.map(track).join(" "),
+    "--essential-columns": columns
+      .filter(({ isEssential }) => isEssential)
+      .map(track)
+      .join(" "),
+    "--least-width": `${least}px`,
+  };
+}
+
+interface RowProps<T> {
+  readonly row: T;
+  readonly columns: readonly Column<T>[];
+  readonly href: string | undefined;
+  readonly actionsOf: TableProps<T>["actionsOf"];
+  readonly index: number;
+  readonly isActive: boolean;
+}
+
+interface RowState {
+  readonly isPointed?: boolean;
+  readonly hasFocus?: boolean;
+}
+
+class Row<T> extends Component<RowProps<T>, RowState> {
+  override shouldComponentUpdate(next: RowProps<T>, { isPointed, hasFocus }: RowState): boolean {
+    const hasChanged = (["row", "columns", "href", "index", "isActive"] as const).some(
+      (name) => next[name] !== this.props[name],
+    );
+    return hasChanged || isPointed !== this.state.isPointed || hasFocus !== this.state.hasFocus;
+  }
+
+  readonly handlers = {
+    onPointerEnter: ({ pointerType }: PointerEvent) => this.setState({ isPointed: pointerType === "mouse" }),
+    onPointerLeave: () => this.setState({ isPointed: false }),
+    onFocusIn: ({ target }: FocusEvent) => this.setState({ hasFocus: (target as Element).matches(":focus-visible") }),
+    onFocusOut: ({ currentTarget, relatedTarget }: FocusEvent) => {
+      // A question returns the focus to the button that has opened it, so that button must stay.
+      const next = relatedTarget as Element | null;
+      if (!(currentTarget as Element).contains(next) && !next?.closest("dialog")) this.setState({ hasFocus: false });
+    },
+  };
+
+  override render({ row, columns, href, actionsOf, index, isActive }: RowProps<T>) {
+    const actions = (this.state.isPointed || this.state.hasFocus) && actionsOf?.(row);
+    return (
+      <div
+        role="row"
+        class="row"
+        aria-rowindex={index + 2}
+        style={{ top: `${index * rowHeight}px` }}
+        {...this.handlers}
+      >
+        {columns.map((column, at) => {
+          const content = (column.cell ?? column.value)?.(row);
+          return (
+            <div role="cell" class={classOf(column)} title={typeof content === "string" ? content : undefined}>
+              {at === 0 && href ? (
+                <a class="row-link" href={href} tabIndex={isActive ? 0 : -1}>
+                  {content}
+                </a>
+              ) : (
+                content
+              )}
+              {actions && at === columns.length - 1 && <span class="row-actions">{actions}</span>}
+            </div>
+          );
+        })}
+      </div>
+    );
+  }
+}
+
+/** Arrow keys, Page Up and Down, Home and End move the focus from row to row, also to rows that have no element yet. */
+function useRowKeys(scroller: { readonly current: HTMLElement | null }, count: number) {
+  const [active, setActive] = useState(0);
+  const wanted = useRef<number | undefined>(undefined);
+  const focusWanted = () => {
+    if (wanted.current === undefined) return;
+    const link = scroller.current!.querySelector<HTMLElement>(`[aria-rowindex="${wanted.current + 2}"] .row-link`);
+    if (link) wanted.current = undefined;
+    link?.focus({ preventScroll: true });
+  };
+  useLayoutEffect(focusWanted);
+  const indexOf = ({ target }: Event) => Number((target as Element).closest("[aria-rowindex]")?.ariaRowIndex) - 2;
+  const onKeyDown = (event: KeyboardEvent) => {
+    const element = scroller.current!;
+    const page = Math.floor(element.clientHeight / rowHeight) - 1;
+    const move = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, End: count, Home: -count }[event.key];
+    if (move === undefined || !(event.target as Element).matches(".row-link")) return;
+    event.preventDefault();
+    const index = (wanted.current = Math.max(0, Math.min(count - 1, indexOf(event) + move)));
+    const lowest = (index + 2) * rowHeight - element.clientHeight;
+    element.scrollTop = Math.max(lowest, Math.min(element.scrollTop, index * rowHeight));
+    focusWanted();
+  };
+  return { active, onKeyDown, onFocus: (event: Event) => indexOf(event) >= 0 && setActive(indexOf(event)) };
+}

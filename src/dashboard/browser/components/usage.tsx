@@ -1,0 +1,78 @@
+/** CPU and memory over time. */
+import { useMemo, useState } from "preact/hooks";
+import { formatBytes, formatCores } from "../../model/format.ts";
+import type { Amounts, Point } from "../../model/usage.ts";
+import { type Measurements, type Subject, useUsage } from "../state/measurements.ts";
+import { isPast, shownMs } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { Card, Empty, formatMoment, lazy } from "./basics.tsx";
+
+const Chart = lazy(async () => (await import("./chart.tsx")).Chart);
+
+interface UsageProps {
+  readonly subject: Subject;
+  readonly measurements: Measurements;
+  /** What the usage is compared with, such as the capacity. */
+  readonly bound?: Amounts;
+  readonly describeBound?: (amount: string) => string;
+}
+
+export function UsageCharts({ subject, measurements, bound, describeBound = t.ofCapacity }: UsageProps) {
+  const all = useUsage(subject, measurements);
+  const untilMs = isPast.value ? shownMs() : Infinity;
+  const points = useMemo(() => all.filter(([timeMs]) => timeMs <= untilMs), [all, untilMs]);
+  return (
+    <div class="pair">
+      <Course
+        title={t.cpu}
+        color="cpu"
+        points={points}
+        note={bound?.cores ? describeBound(formatCores(bound.cores)) : ""}
+      />
+      <Course
+        title={t.memory}
+        color="memory"
+        points={points}
+        note={bound?.bytes ? describeBound(formatBytes(bound.bytes)) : ""}
+      />
+    </div>
+  );
+}
+
+interface CourseProps {
+  readonly title: string;
+  readonly color: "cpu" | "memory";
+  readonly points: readonly Point[];
+  readonly note: string;
+}
+
+function Course({ title, color, points, note }: CourseProps) {
+  const [pointed, setPointed] = useState<number | undefined>(undefined);
+  const [field, format] = color === "cpu" ? ([1, formatCores] as const) : ([2, formatBytes] as const);
+  const [timesMs, values] = useMemo(() => [points.map(([ms]) => ms), points.map((each) => each[field])], [points]);
+  const shown = points[pointed ?? -1] ?? points.at(-1);
+  if (shown === undefined)
+    return (
+      <Card title={title}>
+        <div class="chart">
+          <Empty>{t.notMeasured}</Empty>
+        </div>
+      </Card>
+    );
+  const description = t.chartDescription({
+    title,
+    now: format(values.at(-1)!),
+    most: format(Math.max(...values)),
+    since: formatMoment(timesMs[0]!),
+  });
+  const figure = (
+    <span class="muted">
+      <strong>{format(shown[field])}</strong> {pointed === undefined ? note : formatMoment(shown[0])}
+    </span>
+  );
+  return (
+    <Card title={title} aside={figure}>
+      <Chart {...{ description, timesMs, values, color, format }} onPoint={setPointed} />
+    </Card>
+  );
+}

@@ -1,0 +1,81 @@
+/** New objects from YAML, by server-side apply. Objects that exist are changed, and the review shows how. */
+import { useEffect, useState } from "preact/hooks";
+import { collectionPath } from "../../../api/client/index.ts";
+import { groupVersion, isReason, type KubeObject } from "../../../api/index.ts";
+import type { Resource } from "../../model/resources.ts";
+import { Page } from "../components/basics.tsx";
+import { tell } from "../components/dialogs.tsx";
+import { pathOfObject } from "../object/shared.tsx";
+import { create, patch, requestJson, type WriteOptions } from "../state/api.ts";
+import { discover, resourceFor, resourceNamed } from "../state/discovery.ts";
+import { go, hrefOf, namespace, placeOf, route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { type Plan, Workbench } from "./workbench.tsx";
+
+/** The filter of the address may name a resource to begin with. */
+export function Create() {
+  const [typed, setTyped] = useState<string | undefined>(undefined);
+  const resource = resourceNamed(route.value.filter);
+  const skeleton = resource
+    ? `apiVersion: ${groupVersion(resource)}\nkind: ${resource.kind}\nmetadata:\n  name: \n`
+    : "";
+  useEffect(() => void discover(), []);
+  return (
+    <Page title={t.createFromYaml} isFull>
+      <Workbench text={typed ?? skeleton} isChanged={Boolean(typed)} onChange={setTyped} plan={plan} />
+    </Page>
+  );
+}
+
+interface Target {
+  readonly resource: Resource;
+  readonly object: KubeObject;
+}
+
+async function plan(objects: readonly KubeObject[]): Promise<Plan> {
+  const targets = objects.map(targetOf);
+  const present = await Promise.all(targets.map(read));
+  const isNew = (name: string | undefined) =>
+    targets.some(
+      ({ object: { kind, metadata } }, at) => kind === "Namespace" && metadata.name === name && !present[at],
+    );
+  // The server cannot try an object whose namespace comes with it.
+  const untried = targets.filter(({ object }) => isNew(object.metadata.namespace));
+  const after = await Promise.all(
+    targets.map((each) => (untried.includes(each) ? each.object : write(each, { isDryRun: true }))),
+  );
+  const apply = async () => {
+    const written: KubeObject[] = [];
+    for (const target of targets) written.push(await write(target, {}));
+    tell(t.applied(written.length));
+    go(hrefOf(placeOf(targets.at(-1)!.resource, written.at(-1)!.metadata)));
+  };
+  return {
+    before: present.filter((each) => each !== undefined),
+    after,
+    apply,
+    note: untried.length > 0 ? t.untried(untried.length) : undefined,
+  };
+}
+
+function targetOf(object: KubeObject): Target {
+  const resource = resourceFor(object);
+  if (resource === undefined || groupVersion(resource) !== object.apiVersion)
+    throw new Error(t.noSuchKind(`${object.kind} (${object.apiVersion})`));
+  const own = resource.namespaced ? object.metadata.namespace || namespace.value || "default" : undefined;
+  return { resource, object: { ...object, metadata: { ...object.metadata, namespace: own } } };
+}
+
+async function read({ resource, object }: Target): Promise<KubeObject | undefined> {
+  if (!object.metadata.name) return undefined;
+  return requestJson<KubeObject>(pathOfObject(resource, object)).catch((error: unknown) => {
+    if (isReason(error, "NotFound")) return undefined;
+    throw error;
+  });
+}
+
+/** Apply needs a name, so an object with `generateName` is created. */
+function write({ resource, object }: Target, options: WriteOptions): Promise<KubeObject> {
+  if (!object.metadata.name) return create(collectionPath(resource, object.metadata.namespace), object, options);
+  return patch(pathOfObject(resource, object), { type: "apply", body: object }, options);
+}

@@ -1,0 +1,56 @@
+/** The YAML of an object. As with `kubectl edit`, only the fields that the user has changed are sent. */
+import { useMemo, useState } from "preact/hooks";
+import { type KubeObject, twoWayMerge } from "../../../api/index.ts";
+import { type Patch, withoutBookkeeping } from "../../model/changes.ts";
+import { toYaml } from "../../model/manifests.ts";
+import { Button } from "../components/basics.tsx";
+import { tell } from "../components/dialogs.tsx";
+import { pathOfObject } from "../object/shared.tsx";
+import type { ViewProps } from "../object/view.ts";
+import { patch, requestJson } from "../state/api.ts";
+import { isPast } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { comparable, type Plan, Workbench } from "./workbench.tsx";
+
+export function Edit({ resource, object }: ViewProps) {
+  // The text follows the object until the user changes it.
+  const [typed, setDraft] = useState<{ readonly original: KubeObject; readonly text: string } | undefined>(undefined);
+  const draft = isPast.value ? undefined : typed;
+  const original = draft?.original ?? object;
+  const originalText = useMemo(() => toYaml(withoutBookkeeping(original, "with status")), [original]);
+  const path = pathOfObject(resource, object);
+
+  async function plan([edited, ...more]: readonly KubeObject[]): Promise<Plan> {
+    if (more.length > 0) throw new Error(t.onlyOneObject);
+    const difference = twoWayMerge(
+      withoutBookkeeping(original, "without status"),
+      withoutBookkeeping(edited!, "without status"),
+    );
+    const body: Patch = { type: "merge", body: difference.patch };
+    const [present, result] = await Promise.all([
+      requestJson<KubeObject>(path),
+      patch<KubeObject>(path, body, { isDryRun: true }),
+    ]);
+    const apply = async () => {
+      // A merge patch replaces whole lists, so it must meet the object that was reviewed. Its status may differ.
+      const newest = await requestJson<KubeObject>(path);
+      if (comparable([newest]) !== comparable([present])) throw new Error(t.changedSinceReview);
+      await patch(path, body);
+      setDraft(undefined);
+      tell(t.changed(object.metadata.name!));
+    };
+    const note = comparable([present]) === comparable([original]) ? undefined : t.changedMeanwhile;
+    return { before: [present], after: [result], note, apply };
+  }
+
+  return (
+    <Workbench
+      text={draft?.text ?? originalText}
+      isChanged={draft !== undefined}
+      plan={plan}
+      onChange={(text) => setDraft(text === originalText ? undefined : { original, text })}
+    >
+      {draft && <Button onClick={() => setDraft(undefined)}>{t.discard}</Button>}
+    </Workbench>
+  );
+}

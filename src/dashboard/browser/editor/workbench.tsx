@@ -1,0 +1,82 @@
+/** The steps of every change in YAML: edit, dry run, review of the differences, apply. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { KubeObject } from "../../../api/index.ts";
+import { isJsonObject } from "../../../lib/base/index.ts";
+import { withoutBookkeeping } from "../../model/changes.ts";
+import { parseManifests, toYaml } from "../../model/manifests.ts";
+import { Button, Failure, Notice } from "../components/basics.tsx";
+import { useWork } from "../components/dialogs.tsx";
+import { isPast, mayLeave } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { Difference, Editor } from "./editor.tsx";
+
+/** The result of a dry run. */
+export interface Plan {
+  /** The objects as they are. New ones are left out. */
+  readonly before: readonly KubeObject[];
+  readonly after: readonly KubeObject[];
+  readonly note?: string | undefined;
+  readonly apply: () => Promise<void>;
+}
+
+interface WorkbenchProps {
+  readonly text: string;
+  readonly isChanged: boolean;
+  readonly onChange: (text: string) => void;
+  readonly plan: (objects: readonly KubeObject[]) => Promise<Plan>;
+  /** Further controls while editing. */
+  readonly children?: ComponentChildren;
+}
+
+export const comparable = (objects: readonly KubeObject[]): string =>
+  objects.map((object) => toYaml(withoutBookkeeping(object, "without status"))).join("---\n");
+
+export function Workbench({ text, isChanged, onChange, plan, children }: WorkbenchProps) {
+  const [planned, setPlanned] = useState<Plan | undefined>(undefined);
+  const { run, isBusy, error } = useWork();
+  const bar = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    mayLeave.value = isChanged ? () => confirm(t.discardQuestion) : undefined;
+    return () => void (mayLeave.value = undefined);
+  }, [isChanged]);
+  useLayoutEffect(() => void (planned && bar.current!.querySelector<HTMLElement>(".primary")?.focus()), [planned]);
+  const review = () => !isPast.value && run(async () => setPlanned(await plan(objectsIn(text))));
+  const apply = () => run(() => planned!.apply().then(() => setPlanned(undefined)));
+  const [before, after] = [comparable(planned?.before ?? []), comparable(planned?.after ?? [])];
+  return (
+    <>
+      <div class="actions" ref={bar} hidden={isPast.value}>
+        <Button look="primary" icon="check" isDisabled={!planned && !isChanged} onClick={planned ? apply : review}>
+          {planned ? t.apply : t.review}
+        </Button>
+        {planned ? <Button onClick={() => setPlanned(undefined)}>{t.keepEditing}</Button> : children}
+        <span class="muted" role="status">
+          {isBusy ? t.loading : planned ? (before === after ? t.noDifference : t.dryRunPassed) : t.editorHint}
+        </span>
+      </div>
+      <Failure error={error} />
+      {planned?.note && <Notice tone="idle">{planned.note}</Notice>}
+      {planned && <Difference before={before} after={after} />}
+      {/* It stays, with its cursor and its history for undo. */}
+      <div class="filling" hidden={planned !== undefined}>
+        <Editor text={text} onChange={isPast.value ? undefined : onChange} onSubmit={review} />
+      </div>
+    </>
+  );
+}
+
+/** Throws the first error of the text. */
+function objectsIn(text: string): readonly KubeObject[] {
+  const objects = parseManifests(text).flatMap(({ value, errors: [error] }): unknown[] => {
+    if (error) throw new Error(t.atLine(text.slice(0, error.from).split("\n").length, error.message));
+    return isJsonObject(value) && value["kind"] === "List" && Array.isArray(value["items"]) ? value["items"] : [value];
+  });
+  const isObject = (value: unknown) =>
+    isJsonObject(value) &&
+    typeof value["kind"] === "string" &&
+    typeof value["apiVersion"] === "string" &&
+    isJsonObject(value["metadata"]);
+  if (objects.length === 0 || !objects.every(isObject)) throw new Error(t.notAnObject);
+  return objects as readonly KubeObject[];
+}

@@ -1,0 +1,204 @@
+/** The logs of all containers of some pods, as one list that follows them. */
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { ApiError } from "../../../api/index.ts";
+import { sleep } from "../../../lib/base/index.ts";
+import { matcherOf } from "../../model/filter.ts";
+import { highlighted, type LogLine, LogReader, type LogSource, logSources, withLines } from "../../model/log-lines.ts";
+import { known } from "../../model/resources.ts";
+import { Button, Empty, Failure, Filter, Loading, Notice, Select } from "../components/basics.tsx";
+import { useWindow } from "../components/window.ts";
+import { request, runSocket, withQuery } from "../state/api.ts";
+import { clock } from "../state/clock.ts";
+import { type Selection, useObjects } from "../state/lists.ts";
+import { route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { pathOfObject } from "./shared.tsx";
+
+const streamsMax = 24;
+const tailLines = "1000";
+/** As `.log-line` in pages.css. */
+const lineHeight = 20;
+
+export function Logs({ name, selection }: { readonly name: string; readonly selection: Selection }) {
+  const pods = useObjects(known.pods, selection);
+  const [container, setContainer] = useState("");
+  const [isPrevious, setPrevious] = useState(false);
+  const all = useMemo(() => logSources(pods.items, isPrevious), [pods, isPrevious]);
+  const sources = all.filter((each) => container === "" || each.container === container);
+  const { lines, error } = useLines(sources.slice(0, streamsMax), `${container} ${isPrevious}`);
+  const { filter } = route.value;
+  const shown = useMemo(() => {
+    const matches = matcherOf(filter);
+    return filter === "" ? lines : lines.filter(({ source, text }) => matches(`${source} ${text}`.toLowerCase()));
+  }, [lines, filter]);
+  const containers = [...new Set(all.map((each) => each.container))];
+  return (
+    <>
+      <div class="actions">
+        <Filter label={t.searchLogs} />
+        {containers.length > 1 && (
+          <Select
+            label={t.container}
+            value={container}
+            onChange={setContainer}
+            options={["", ...containers].map((each) => [each, each || t.allContainers])}
+          />
+        )}
+        <Button icon="history" isPressed={isPrevious} onClick={() => setPrevious(!isPrevious)}>
+          {t.previousRun}
+        </Button>
+        <Button icon="download" label={t.download} onClick={() => download(`${name}.log`, shown)} />
+        <span class="muted">{t.lineCount(shown.length)}</span>
+      </div>
+      <Failure error={pods.error ?? error} />
+      {sources.length > streamsMax && <Notice tone="idle">{t.someStreams(streamsMax, sources.length)}</Notice>}
+      {pods.isComplete ? <LogView lines={shown} filter={filter} hasContainers={containers.length > 1} /> : <Loading />}
+    </>
+  );
+}
+
+/** Lines of pods that are gone stay until `view` changes. */
+function useLines(sources: readonly LogSource[], view: string) {
+  const [state, setState] = useState<{ readonly lines: readonly LogLine[]; readonly error?: unknown }>({ lines: [] });
+  const streams = useMemo(
+    () => new Map<string, { readonly end: AbortController; readonly source: { current: LogSource } }>(),
+    [view],
+  );
+  const arrived = useMemo((): LogLine[][] => [], [view]);
+  useEffect(() => {
+    setState({ lines: [] });
+    const timer = setInterval(() => {
+      const added = arrived.splice(0).flat();
+      if (added.length > 0) setState(({ lines }) => ({ lines: withLines(lines, added) }));
+    }, 150);
+    return () => {
+      clearInterval(timer);
+      for (const { end } of streams.values()) end.abort();
+    };
+  }, [view]);
+  useEffect(() => {
+    for (const [id, { end }] of streams) {
+      if (sources.some((each) => each.id === id)) continue;
+      end.abort();
+      streams.delete(id);
+    }
+    for (const source of sources) {
+      const stream = streams.get(source.id) ?? { end: new AbortController(), source: { current: source } };
+      stream.source.current = source;
+      if (streams.has(source.id)) continue;
+      streams.set(source.id, stream);
+      void follow(
+        stream.source,
+        stream.end.signal,
+        (lines) => arrived.push([...lines]),
+        (error) => setState((old) => ({ ...old, error })),
+      );
+    }
+  });
+  return state;
+}
+
+/** Reads the end of the log, whose errors a browser shows, and then follows it across restarts of the container. */
+async function follow(
+  source: { readonly current: LogSource },
+  ended: AbortSignal,
+  onLines: (lines: readonly LogLine[]) => void,
+  onError: (error: unknown) => void,
+) {
+  const { pod, container, isPrevious } = source.current;
+  const reader = new LogReader(`${pod.metadata.name}/${container}`);
+  const url = (query: Record<string, string>) => {
+    const sinceTime = reader.resume();
+    return withQuery(pathOfObject(known.pods, pod, "log"), {
+      container,
+      timestamps: "true",
+      tailLines,
+      sinceTime,
+      ...query,
+    });
+  };
+  for (let readState = ""; !ended.aborted; await sleep(clock, 1_000)) {
+    const { state, isRunning } = source.current;
+    try {
+      if (state !== readState) {
+        const response = await request(url({ previous: isPrevious ? "true" : "" }), { signal: ended });
+        onLines([...reader.read(await response.text()), ...(isRunning ? [] : reader.finish())]);
+        readState = state;
+      }
+      if (isPrevious) return;
+      const decoder = new TextDecoder();
+      const onMessage = (bytes: unknown) =>
+        onLines(reader.read(decoder.decode(bytes as ArrayBuffer, { stream: true })));
+      if (isRunning) await runSocket(url({ follow: "true" }), { signal: ended, onMessage });
+    } catch (error) {
+      if (ended.aborted) return;
+      // A refused socket has no reason, but the next request has. A refused request waits for the container to change.
+      readState = error instanceof ApiError && error.code < 500 ? state : "";
+      if (error instanceof ApiError && error.code !== 400 && error.code !== 404) onError(error);
+      if (error instanceof ApiError && error.code === 403) return;
+    }
+  }
+}
+
+interface LogViewProps {
+  readonly lines: readonly LogLine[];
+  readonly filter: string;
+  readonly hasContainers: boolean;
+}
+
+/** Follows the newest line, until the user scrolls up. Then it stands still, although old lines are dropped. */
+function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
+  const [held, setHeld] = useState<readonly LogLine[] | undefined>(undefined);
+  useEffect(() => setHeld(undefined), [filter, newest.length === 0]);
+  const lines = held ?? newest;
+  const { scroller, first, end } = useWindow(lines.length, lineHeight);
+  useLayoutEffect(() => void (held || (scroller.current!.scrollTop = lines.length * lineHeight)), [lines, held]);
+  const onScroll = ({ currentTarget }: Event) => {
+    const { scrollHeight, scrollTop, clientHeight } = currentTarget as Element;
+    setHeld(scrollHeight - scrollTop - clientHeight < 2 * lineHeight ? undefined : lines);
+  };
+  return (
+    <div class="logs">
+      <div ref={scroller} role="log" aria-live="off" aria-label={t.tabs.logs} tabIndex={0} onScroll={onScroll}>
+        {lines.length === 0 && <Empty>{filter === "" ? t.noLines : t.nothingFound}</Empty>}
+        <div style={{ height: `${lines.length * lineHeight}px`, paddingTop: `${first * lineHeight}px` }}>
+          {lines.slice(first, end).map((line) => (
+            <Line {...{ line, filter, hasContainers }} />
+          ))}
+        </div>
+      </div>
+      {held && (
+        <Button look="primary" icon="down" onClick={() => setHeld(undefined)}>
+          {t.follow}
+        </Button>
+      )}
+    </div>
+  );
+}
+
+const sourceColors = 6;
+
+function Line({
+  line: { time, source, text },
+  filter,
+  hasContainers,
+}: { readonly line: LogLine } & Omit<LogViewProps, "lines">) {
+  const [pod = "", container] = source.split("/");
+  const color = [...source].reduce((sum, character) => sum + character.charCodeAt(0), 0) % sourceColors;
+  return (
+    <div class="log-line">
+      <span class="muted">{time && new Date(time).toTimeString().slice(0, 8)} </span>
+      <span style={{ color: `var(--series-${color})` }} title={source}>
+        {pod.split("-").at(-1)}
+        {hasContainers && `/${container}`}{" "}
+      </span>
+      {highlighted(text, filter).map((piece, at) => (at % 2 === 1 ? <mark>{piece}</mark> : piece))}
+    </div>
+  );
+}
+
+function download(name: string, lines: readonly LogLine[]): void {
+  const href = URL.createObjectURL(new Blob(lines.map(({ time, source, text }) => `${time} ${source} ${text}\n`)));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  clock.after(10_000, () => URL.revokeObjectURL(href));
+}

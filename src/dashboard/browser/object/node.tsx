@@ -1,0 +1,146 @@
+import { useMemo } from "preact/hooks";
+import { ApiError, keyOf, type KubeList } from "../../../api/index.ts";
+import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { drainPlan, specPatch } from "../../model/changes.ts";
+import { formatBytes, formatCores } from "../../model/format.ts";
+import { known } from "../../model/resources.ts";
+import { hasEnded, nodeState } from "../../model/summaries.ts";
+import { allocatableOf, requestsOf, sumOf } from "../../model/usage.ts";
+import { Card, chips, Facts, Meter, Status } from "../components/basics.tsx";
+import { ask } from "../components/dialogs.tsx";
+import { PodTable } from "../components/object-tables.tsx";
+import { UsageCharts } from "../components/usage.tsx";
+import { request, requestJson } from "../state/api.ts";
+import { pathOf, useObjects } from "../state/lists.ts";
+import { useMeasurements } from "../state/measurements.ts";
+import { t } from "../state/preferences.ts";
+import { change, OwnProblems, pathOfObject } from "./shared.tsx";
+import type { Action, View, ViewProps } from "./view.ts";
+
+export const nodeView: View<Node> = {
+  Status: ({ object }) => <Status tone={nodeState(object).tone}>{t.nodeStates[nodeState(object).state]}</Status>,
+  actionsOf,
+  Summary,
+};
+
+const podsOn = (node: Node) => ({ namespace: "", fieldSelector: `spec.nodeName=${keyOf(node)}` });
+
+function actionsOf(props: ViewProps<Node>): readonly Action[] {
+  const [name, isCordoned] = [keyOf(props.object), props.object.spec?.unschedulable ?? false];
+  const toggle = () => change(props, specPatch({ unschedulable: !isCordoned })).then(() => t.changed(name));
+  return [
+    isCordoned ? { icon: "resume", label: t.uncordon, run: toggle } : { icon: "cordon", label: t.cordon, run: toggle },
+    { icon: "signOut", label: t.drain, run: () => askDrain(props) },
+  ];
+}
+
+async function askDrain(props: ViewProps<Node>): Promise<void> {
+  const name = keyOf(props.object);
+  const plan = async () =>
+    drainPlan((await requestJson<KubeList<Pod>>(pathOf(known.pods, podsOn(props.object)))).items);
+  const { evicted, lost } = await plan();
+  ask({
+    ...{ title: t.drainQuestion(name), verb: t.drain, isDangerous: true },
+    text: [
+      <p>{t.drainText(evicted.length)}</p>,
+      lost.length > 0 && (
+        <p>
+          <strong>{t.drainLoses(lost.map(keyOf).join(", "))}</strong>
+        </p>
+      ),
+    ],
+    async act() {
+      await change(props, specPatch({ unschedulable: true }));
+      // Pods may have come since the question.
+      const kept = (await Promise.all((await plan()).evicted.map(evict))).flat();
+      if (kept.length > 0) throw new Error(t.drainIncomplete(kept.join(", ")));
+      return t.drained(name);
+    },
+  });
+}
+
+/** Resolves with the name of the pod if a PodDisruptionBudget keeps it. */
+async function evict(pod: Pod): Promise<readonly string[]> {
+  const { name, namespace, uid } = pod.metadata;
+  const body = {
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { name, namespace },
+    deleteOptions: { preconditions: { uid } },
+  };
+  try {
+    await request(pathOfObject(known.pods, pod, "eviction"), { method: "POST", body });
+    return [];
+  } catch (error) {
+    // 404 and 409: the pod is gone already.
+    if (!(error instanceof ApiError) || ![404, 409, 429].includes(error.code)) throw error;
+    return error.code === 429 ? [keyOf(pod)] : [];
+  }
+}
+
+function Summary({ object: node }: ViewProps<Node>) {
+  const pods = useObjects(known.pods, podsOn(node));
+  const running = useMemo(() => pods.items.filter((pod) => !hasEnded(pod)), [pods]);
+  const [requested, all, podsMax] = [
+    sumOf(running.map(requestsOf)),
+    allocatableOf(node),
+    Number(node.status?.allocatable?.["pods"]),
+  ];
+  const { osImage, kernelVersion, architecture, kubeletVersion, containerRuntimeVersion } = node.status?.nodeInfo ?? {};
+  return (
+    <>
+      <OwnProblems state={{ nodes: [node], pods: running }} namespace={undefined} only="Node" />
+      <UsageCharts
+        subject={{ nodes: [keyOf(node)] }}
+        measurements={useMeasurements("nodes", { fieldSelector: `metadata.name=${keyOf(node)}` })}
+        bound={all}
+      />
+      <div class="pair">
+        <Card title={t.requestedByPods}>
+          <Facts
+            facts={[
+              [
+                t.cpu,
+                <Meter share={requested.cores / all.cores}>
+                  {formatCores(requested.cores)} / {formatCores(all.cores)}
+                </Meter>,
+              ],
+              [
+                t.memory,
+                <Meter share={requested.bytes / all.bytes}>
+                  {formatBytes(requested.bytes)} / {formatBytes(all.bytes)}
+                </Meter>,
+              ],
+              [
+                t.pods,
+                <Meter share={running.length / podsMax}>
+                  {running.length} / {podsMax}
+                </Meter>,
+              ],
+              [
+                t.taints,
+                chips(
+                  (node.spec?.taints ?? []).map(
+                    ({ key, value, effect }) => `${key}${value ? `=${value}` : ""}:${effect}`,
+                  ),
+                ),
+              ],
+            ]}
+          />
+        </Card>
+        <Card title={t.machine}>
+          <Facts
+            facts={[
+              [t.address, node.status?.addresses?.map(({ address }) => address).join(", ")],
+              [t.system, [osImage, kernelVersion, architecture].filter(Boolean).join(" · ")],
+              [t.version, [kubeletVersion, containerRuntimeVersion].filter(Boolean).join(" · ")],
+            ]}
+          />
+        </Card>
+      </div>
+      <Card title={t.pods}>
+        <PodTable list={pods} measurements={useMeasurements("pods", { namespace: "" })} without="node" />
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,166 @@
+/** The page of one object of any kind. */
+import { useRef } from "preact/hooks";
+import { type ConditionLike, groupVersion, type KubeObject, labelPairs } from "../../../api/index.ts";
+import { shownAnnotations } from "../../model/changes.ts";
+import { known, type Resource } from "../../model/resources.ts";
+import { formatRoute, type ObjectPlace, type TabName } from "../../model/routes.ts";
+import { Age, Card, chips, Empty, Facts, Failure, lazy, Loading, ObjectLink, Page } from "../components/basics.tsx";
+import { Icon } from "../components/icon.tsx";
+import { EventTable } from "../components/object-tables.tsx";
+import { useObjects } from "../state/lists.ts";
+import { hrefOf, isPast, listOf, route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { Actions } from "./actions.tsx";
+import { Logs } from "./logs.tsx";
+import type { ViewProps } from "./view.ts";
+import { tabsOf, viewOf } from "./views.ts";
+
+const Terminal = lazy(async () => (await import("./terminal.tsx")).Terminal);
+const Edit = lazy(async () => (await import("../editor/edit.tsx")).Edit);
+const History = lazy(async () => (await import("../editor/history.tsx")).History);
+
+export function ObjectPage({ resource, place }: { readonly resource: Resource; readonly place: ObjectPlace }) {
+  const { name, namespace = "" } = place;
+  const list = useObjects(resource, { namespace, fieldSelector: `metadata.name=${name.replace(/[\\,=]/g, "\\$&")}` });
+  // Items of a list do not name their type.
+  const object = useTyped(resource, list.items[0]);
+  const { Status } = viewOf(resource);
+  const tabs = tabsOf(resource).filter((each) => !isPast.value || (each !== "logs" && each !== "terminal"));
+  const tab = tabs.find((each) => each === place.tab) ?? "summary";
+  const above = [
+    <a href={hrefOf(listOf(resource))}>{resource.kind}</a>,
+    namespace && [
+      <Icon name="next" />,
+      <a href={formatRoute({ ...route.value, namespace, place: { page: "overview" }, filter: "" })}>{namespace}</a>,
+    ],
+  ];
+  const props = object && { resource, object };
+  const actions = props && !isPast.value && <Actions {...props} />;
+  const absence = list.error ? (
+    <Failure error={list.error} />
+  ) : list.isComplete ? (
+    <Empty>{isPast.value ? t.didNotExist : t.doesNotExist}</Empty>
+  ) : (
+    <Loading />
+  );
+  return (
+    <Page
+      title={name}
+      above={above}
+      beside={props && Status && <Status {...props} />}
+      actions={actions}
+      isFull={tab !== "summary"}
+    >
+      <nav class="tabs" aria-label={resource.kind}>
+        {tabs.map((each) => (
+          <a href={hrefOf({ ...place, tab: each })} aria-current={each === tab ? "page" : undefined}>
+            {t.tabs[each]}
+          </a>
+        ))}
+      </nav>
+      {tab === "history" ? <History {...{ resource, place }} /> : props ? <Tab tab={tab} {...props} /> : absence}
+    </Page>
+  );
+}
+
+function useTyped(resource: Resource, item: KubeObject | undefined): KubeObject | undefined {
+  const typed = useRef<readonly [KubeObject?, KubeObject?]>([]);
+  if (typed.current[0] !== item)
+    typed.current = [item, item && { ...item, apiVersion: groupVersion(resource), kind: resource.kind }];
+  return typed.current[1];
+}
+
+function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
+  const { Summary, podsOf } = viewOf(props.resource);
+  if (tab === "yaml") return <Edit {...props} />;
+  if (tab === "summary")
+    return (
+      <>
+        {Summary && <Summary {...props} />}
+        <ObjectEvents {...props} />
+        <Common {...props} />
+      </>
+    );
+  const selection = podsOf?.(props.object);
+  if (selection === undefined) return <Empty>{t.noPods}</Empty>;
+  return tab === "logs" ? (
+    <Logs name={props.object.metadata.name!} selection={selection} />
+  ) : (
+    <Terminal selection={selection} />
+  );
+}
+
+function ObjectEvents({ resource: { kind }, object: { metadata } }: ViewProps) {
+  // Kubelets put the name of their node where its uid belongs, so the name selects.
+  const fieldSelector = `involvedObject.kind=${kind},involvedObject.name=${metadata.name!.replace(/[\\,=]/g, "\\$&")}`;
+  const list = useObjects(known.events, { namespace: metadata.namespace ?? "", fieldSelector });
+  return list.items.length > 0 ? (
+    <Card title={t.events}>
+      <EventTable list={list} isOfOne />
+    </Card>
+  ) : null;
+}
+
+function Common({ object }: ViewProps) {
+  const {
+    labels,
+    ownerReferences = [],
+    finalizers = [],
+    creationTimestamp,
+    deletionTimestamp,
+    namespace,
+  } = object.metadata;
+  const conditions = (object as { status?: { conditions?: unknown } }).status?.conditions;
+  return (
+    <div class="pair">
+      <Card title={t.metadata}>
+        <Facts
+          facts={[
+            [t.created, <Age time={creationTimestamp} as={t.ago} />],
+            [t.deletion, deletionTimestamp],
+            [
+              t.owner,
+              ownerReferences.map((owner) => (
+                <ObjectLink to={{ ...owner, namespace }}>
+                  {owner.kind}/{owner.name}
+                </ObjectLink>
+              )),
+            ],
+            [t.labels, chips(labelPairs(labels))],
+            [
+              t.annotations,
+              chips(
+                labelPairs(shownAnnotations(object)).map((text) =>
+                  text.length > 200 ? `${text.slice(0, 200)}…` : text,
+                ),
+              ),
+            ],
+            ["Finalizers", chips(finalizers)],
+          ]}
+        />
+      </Card>
+      {Array.isArray(conditions) && conditions.length > 0 && <Conditions conditions={conditions} />}
+    </div>
+  );
+}
+
+/** Whether `True` is good depends on the type, so conditions have no colour. */
+function Conditions({ conditions }: { readonly conditions: readonly ConditionLike[] }) {
+  return (
+    <Card title={t.conditions}>
+      <ul class="entries">
+        {conditions.map(({ type, status, reason, message, lastTransitionTime }) => (
+          <li>
+            <div>
+              <strong>{type}</strong> <span class="chip">{status}</span>{" "}
+              {(message || reason) && <p class="muted">{message || reason}</p>}
+            </div>
+            <span class="muted">
+              <Age time={lastTransitionTime} />
+            </span>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}

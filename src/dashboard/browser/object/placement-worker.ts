@@ -1,0 +1,52 @@
+/** A Web Worker that answers one question: where a pod fits. It reads the cluster with the rights of the user. */
+import { createClient, type Transport } from "../../../api/client/index.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Status } from "../../../api/types/meta.v1.ts";
+import { explainPod, type PodExplanation, takeSnapshot } from "../../../control/scheduler/index.ts";
+import { errorMessage, type Logger, type World } from "../../../lib/base/index.ts";
+import { clock } from "../state/clock.ts";
+
+export interface PlacementQuestion {
+  readonly pod: Pod;
+  readonly token: string;
+}
+
+export type PlacementAnswer = PodExplanation | { readonly error: string };
+
+const ignore = () => undefined;
+const log: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, with: () => log };
+const world: World = {
+  clock,
+  log,
+  random: {
+    float: Math.random,
+    bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
+    uuid: () => crypto.randomUUID(),
+  },
+};
+
+addEventListener("message", ({ data }: MessageEvent<PlacementQuestion>) => {
+  explain(data).then(answer, (error: unknown) => answer({ error: errorMessage(error) }));
+});
+
+const answer = (message: PlacementAnswer) => postMessage(message);
+
+async function explain({ pod, token }: PlacementQuestion): Promise<PodExplanation> {
+  // Informers try again for ever, but a person is waiting.
+  const failure = Promise.withResolvers<never>();
+  const transport: Transport = async (request) => {
+    // A snapshot needs no changes, and watches would take all connections of the browser.
+    if (new URL(request.url).searchParams.has("watch")) return new Promise(ignore);
+    const headers = { accept: request.headers.get("accept")!, ...(token ? { authorization: `Bearer ${token}` } : {}) };
+    try {
+      const response = await fetch(request.url, { headers, cache: "no-store", redirect: "error" });
+      if (response.ok) return response;
+      throw new Error(((await response.json()) as Status).message);
+    } catch (error) {
+      failure.reject(error);
+      throw error;
+    }
+  };
+  const client = createClient({ transport, baseUrl: location.origin, userAgent: "kubun-dashboard" });
+  return explainPod(pod, await Promise.race([takeSnapshot({ client, world }), failure.promise]));
+}

@@ -1,0 +1,67 @@
+/** Why a pod is pending, node by node. A worker runs the scheduler's own code, as `agent plan` does. */
+import { useState } from "preact/hooks";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import type { NodeExplanation, PodExplanation } from "../../../control/scheduler/index.ts";
+import { Button, Card, Failure, Loading, ObjectLink, Status } from "../components/basics.tsx";
+import { token } from "../state/api.ts";
+import { useLoaded } from "../state/lists.ts";
+import { t } from "../state/preferences.ts";
+import type { PlacementAnswer, PlacementQuestion } from "./placement-worker.ts";
+
+/** Set by the build. */
+declare const PLACEMENT_WORKER: string;
+
+const nodesMax = 100;
+
+export function Placement({ pod }: { readonly pod: Pod }) {
+  const [round, setRound] = useState(0);
+  const { value, error } = useLoaded(`${pod.metadata.resourceVersion} ${round}`, (ended) => explain(pod, ended));
+  return (
+    <Card
+      title={t.nodeByNode}
+      aside={<Button look="quiet" icon="restart" label={t.checkAgain} onClick={() => setRound(round + 1)} />}
+    >
+      <Failure error={error} />
+      {value ? (
+        <ul class="entries">
+          {value.nodes.slice(0, nodesMax).map((each) => (
+            <NodeEntry {...each} />
+          ))}
+        </ul>
+      ) : (
+        !error && <Loading />
+      )}
+      {value && value.nodes.length > nodesMax && <p class="card-foot">{t.someOf(nodesMax, value.nodes.length)}</p>}
+      {value?.outcome.preempts && <p class="card-foot">{t.wouldPreempt(value.outcome.preempts.join(", "))}</p>}
+    </Card>
+  );
+}
+
+function NodeEntry({ node, failures }: NodeExplanation) {
+  return (
+    <li class="placement">
+      <Status tone={failures.length === 0 ? "good" : "bad"}>
+        <ObjectLink to={{ kind: "Node", name: node }} />
+      </Status>
+      <div>
+        {failures.length === 0 && t.fits}
+        {failures.map(({ reason, detail }) => (
+          <p lang="en">
+            {reason} {detail && <span class="muted">{detail}</span>}
+          </p>
+        ))}
+      </div>
+    </li>
+  );
+}
+
+function explain(pod: Pod, ended: AbortSignal): Promise<PodExplanation> {
+  const worker = new Worker(PLACEMENT_WORKER, { type: "module" });
+  return new Promise<PodExplanation>((resolve, reject) => {
+    ended.addEventListener("abort", () => reject(ended.reason));
+    worker.onerror = () => reject(new Error(t.partMissing));
+    worker.onmessage = ({ data }: MessageEvent<PlacementAnswer>) =>
+      "error" in data ? reject(new Error(data.error)) : resolve(data);
+    worker.postMessage({ pod, token: token.peek() } satisfies PlacementQuestion);
+  }).finally(() => worker.terminate());
+}

@@ -1,0 +1,117 @@
+import type { Container, ContainerStatus, Pod } from "../../../api/types/core.v1.ts";
+import { podState, type Tone, workloadOfPod } from "../../model/summaries.ts";
+import { requestsOf } from "../../model/usage.ts";
+import { Age, Card, chips, Facts, ObjectLink, Status } from "../components/basics.tsx";
+import { UsageCharts } from "../components/usage.tsx";
+import { subjectOf, useMeasurements } from "../state/measurements.ts";
+import { isPast } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { Placement } from "./placement.tsx";
+import { OwnProblems } from "./shared.tsx";
+import type { View, ViewProps } from "./view.ts";
+
+export const podView: View<Pod> = {
+  Status: ({ object }) => <Status tone={podState(object).tone}>{podState(object).status}</Status>,
+  Summary,
+  podsOf: selectionOf,
+};
+
+function selectionOf({ metadata: { namespace, name } }: Pod) {
+  return { namespace, fieldSelector: `metadata.name=${name}` };
+}
+
+function Summary({ object: pod }: ViewProps<Pod>) {
+  const {
+    metadata: { namespace },
+    spec,
+    status,
+  } = pod;
+  const workload = workloadOfPod(pod);
+  const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+  return (
+    <>
+      <OwnProblems state={{ pods: [pod] }} namespace={namespace} />
+      {!spec?.nodeName && !isPast.value && <Placement pod={pod} />}
+      <div class="card">
+        <Facts
+          facts={[
+            [t.workload, workload.kind !== "Pod" && <ObjectLink to={{ ...workload, namespace }} />],
+            [t.node, spec?.nodeName && <ObjectLink to={{ kind: "Node", name: spec.nodeName }} />],
+            [t.address, status?.podIPs?.map(({ ip }) => ip).join(", ")],
+            [t.ready, podState(pod).ready],
+            ["ServiceAccount", spec?.serviceAccountName],
+            [t.qosClass, status?.qosClass],
+          ]}
+          isRow
+        />
+      </div>
+      {spec?.nodeName && <Usage pod={pod} />}
+      <div class="pair">
+        {[...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map((container) => (
+          <ContainerCard
+            key={container.name}
+            container={container}
+            status={statuses.find(({ name }) => name === container.name)}
+          />
+        ))}
+      </div>
+    </>
+  );
+}
+
+function Usage({ pod }: { readonly pod: Pod }) {
+  return (
+    <UsageCharts
+      subject={subjectOf([pod])}
+      measurements={useMeasurements("pods", selectionOf(pod))}
+      bound={requestsOf(pod)}
+      describeBound={t.ofRequested}
+    />
+  );
+}
+
+function ContainerCard({
+  container,
+  status,
+}: {
+  readonly container: Container;
+  readonly status: ContainerStatus | undefined;
+}) {
+  const { name, image, command = [], args = [], ports = [], resources, volumeMounts = [] } = container;
+  const [tone, state] = stateOf(status);
+  const last = status?.lastState?.terminated;
+  const amounts = (list: object = {}) => chips(Object.entries(list).map((entry) => entry.join(" ")));
+  return (
+    <Card title={t.containerNamed(name)} aside={state && <Status tone={tone}>{state}</Status>}>
+      <Facts
+        facts={[
+          [t.image, image],
+          [t.command, command.length + args.length > 0 && <code>{[...command, ...args].join(" ")}</code>],
+          [t.message, status?.state?.waiting?.message],
+          [t.started, status?.state?.running && <Age time={status.state.running.startedAt} as={t.ago} />],
+          [t.restarts, status?.restartCount],
+          [
+            t.lastEnd,
+            last && (
+              <span>
+                {last.reason}, {t.exitCode(last.exitCode)}, <Age time={last.finishedAt} as={t.ago} />
+              </span>
+            ),
+          ],
+          [t.ports, chips(ports.map((port) => `${port.containerPort}/${port.protocol}`))],
+          [t.requests, amounts(resources?.requests)],
+          [t.limits, amounts(resources?.limits)],
+          [t.mounts, chips(volumeMounts.map(({ mountPath }) => mountPath))],
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** The words are the reasons of the API, as in kubectl. */
+function stateOf(status: ContainerStatus | undefined): readonly [Tone, string | undefined] {
+  const { running, waiting, terminated } = status?.state ?? {};
+  if (running) return [status?.ready ? "good" : "busy", "Running"];
+  if (terminated) return [terminated.exitCode === 0 ? "idle" : "bad", terminated.reason];
+  return [/Creating|Initializing/.test(waiting?.reason ?? "") ? "busy" : "bad", waiting?.reason];
+}

@@ -1,0 +1,104 @@
+import { formatSelector, labelPairs, selectorFromLabels } from "../../../api/index.ts";
+import type { Service } from "../../../api/types/core.v1.ts";
+import type { Ingress } from "../../../api/types/networking.v1.ts";
+import { known } from "../../model/resources.ts";
+import { routesOf } from "../../model/topology.ts";
+import { Card, chips, Facts, ObjectLink } from "../components/basics.tsx";
+import { Icon } from "../components/icon.tsx";
+import { PodTable } from "../components/object-tables.tsx";
+import { type Selection, useObjects } from "../state/lists.ts";
+import { useMeasurements } from "../state/measurements.ts";
+import { t } from "../state/preferences.ts";
+import { OwnProblems } from "./shared.tsx";
+import type { View, ViewProps } from "./view.ts";
+
+export const serviceView: View<Service> = { Summary: ServiceSummary, podsOf: selectionOf };
+export const ingressView: View<Ingress> = { Summary: IngressSummary };
+
+function selectionOf({ metadata: { namespace }, spec }: Service): Selection | undefined {
+  const labelSelector = formatSelector(selectorFromLabels(spec?.selector));
+  return labelSelector === "" ? undefined : { namespace, labelSelector };
+}
+
+const outerAddresses = ({ status }: Service | Ingress) =>
+  status?.loadBalancer?.ingress?.map(({ ip, hostname }) => ip ?? hostname).join(", ");
+
+function ServiceSummary({ object: service }: ViewProps<Service>) {
+  const {
+    metadata: { name, namespace },
+    spec = {},
+  } = service;
+  const selection = selectionOf(service);
+  const ports = (spec.ports ?? []).map(
+    ({ port, targetPort, protocol, nodePort }) =>
+      `${nodePort ? `${nodePort} → ` : ""}${port} → ${targetPort}/${protocol}`,
+  );
+  return (
+    <>
+      <div class="card">
+        <Facts
+          isRow
+          facts={[
+            [t.type, spec.type],
+            [t.dnsName, `${name}.${namespace}.svc`],
+            [t.address, spec.externalName ?? spec.clusterIPs?.join(", ")],
+            [t.outerAddress, outerAddresses(service)],
+            [t.ports, chips(ports)],
+            [t.selector, chips(labelPairs(spec.selector))],
+          ]}
+        />
+      </div>
+      {selection && <Backends service={service} selection={selection} />}
+    </>
+  );
+}
+
+function Backends({ service, selection }: { readonly service: Service; readonly selection: Selection }) {
+  const pods = useObjects(known.pods, selection);
+  return (
+    <>
+      {pods.isComplete && (
+        <OwnProblems state={{ services: [service], pods: pods.items }} namespace={selection.namespace} />
+      )}
+      <Card title={t.pods}>
+        <PodTable list={pods} measurements={useMeasurements("pods", selection)} without="namespace" />
+      </Card>
+    </>
+  );
+}
+
+function IngressSummary({ object: ingress }: ViewProps<Ingress>) {
+  const { namespace } = ingress.metadata;
+  const services = useObjects(known.services, { namespace });
+  return (
+    <>
+      {services.isComplete && (
+        <OwnProblems state={{ ingresses: [ingress], services: services.items }} namespace={namespace} only="Ingress" />
+      )}
+      <Card title={t.routes} aside={<span class="muted">{outerAddresses(ingress)}</span>}>
+        <ul class="entries">
+          {routesOf(ingress).map(({ host, path, service, port }) => (
+            <li>
+              <div>
+                <HostLink host={host} /> <code>{path}</code>
+              </div>
+              <ObjectLink to={{ kind: "Service", namespace, name: service }}>
+                {service}:{port}
+              </ObjectLink>
+            </li>
+          ))}
+        </ul>
+      </Card>
+    </>
+  );
+}
+
+export function HostLink({ host }: { readonly host: string }) {
+  if (host.includes("*")) return <span>{host}</span>;
+  return (
+    <a class="outward" href={`https://${host}/`} target="_blank" rel="noopener noreferrer">
+      {host}
+      <Icon name="external" />
+    </a>
+  );
+}

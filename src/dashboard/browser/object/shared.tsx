@@ -1,0 +1,41 @@
+/** Parts that several views have. */
+import { useMemo } from "preact/hooks";
+import { objectPath } from "../../../api/client/index.ts";
+import type { KubeObject } from "../../../api/index.ts";
+import { type ClusterState, findProblems } from "../../../api/problems/index.ts";
+import type { Patch } from "../../model/changes.ts";
+import { known, type Resource } from "../../model/resources.ts";
+import { ProblemList } from "../components/problems.tsx";
+import { patch } from "../state/api.ts";
+import { useObjects } from "../state/lists.ts";
+import { shownMs } from "../state/navigation.ts";
+import type { ViewProps } from "./view.ts";
+
+export function pathOfObject(
+  resource: Resource,
+  { metadata: { name = "", namespace } }: KubeObject,
+  subresource?: string,
+): string {
+  return objectPath(resource, { name, namespace }, subresource);
+}
+
+export const change = ({ resource, object }: ViewProps, body: Patch, subresource?: string): Promise<unknown> =>
+  patch(pathOfObject(resource, object, subresource), body);
+
+interface OwnProblemsProps {
+  readonly state: ClusterState;
+  readonly namespace: string | undefined;
+  /** Leaves out the problems of other kinds. */
+  readonly only?: string;
+}
+
+/** The problems that follow from the objects of one page. */
+export function OwnProblems({ state, namespace, only }: OwnProblemsProps) {
+  const events = useObjects(known.events, { namespace: namespace ?? "default", fieldSelector: "type=Warning" }).items;
+  const nowMs = shownMs();
+  const problems = useMemo(
+    () => findProblems({ ...state, events }, { nowMs }),
+    [Math.floor(nowMs / 1000), events, state.pods?.length],
+  );
+  return <ProblemList problems={problems.filter(({ object }) => object.kind === (only ?? object.kind))} />;
+}

@@ -1,0 +1,133 @@
+/** A shell in a container: xterm.js over the WebSocket of `pods/exec`. */
+import { FitAddon } from "@xterm/addon-fit";
+import { Terminal as Xterm } from "@xterm/xterm";
+import { useRef, useState } from "preact/hooks";
+import type { SelfSubjectAccessReview } from "../../../api/types/authorization.v1.ts";
+import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Status } from "../../../api/types/meta.v1.ts";
+import { logSources } from "../../model/log-lines.ts";
+import { known } from "../../model/resources.ts";
+import { Button, Empty, Failure, Loading, Notice, Select } from "../components/basics.tsx";
+import { create, runSocket } from "../state/api.ts";
+import { type Selection, useObjects, useTask } from "../state/lists.ts";
+import { styleToken, t } from "../state/preferences.ts";
+import { pathOfObject } from "./shared.tsx";
+
+/** The first byte of each message of the protocol `v4.channel.k8s.io`. */
+const channel = { stdin: 0, stdout: 1, status: 3, resize: 4 } as const;
+const shell = ["sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh"];
+
+export function Terminal({ selection }: { readonly selection: Selection }) {
+  const pods = useObjects(known.pods, selection);
+  const running = logSources(pods.items, false).filter(({ isRunning }) => isRunning);
+  // The choice stays when other pods come and go, so a command never goes to another container unnoticed.
+  const [picked, setPicked] = useState<(typeof running)[number] | undefined>(undefined);
+  const [round, setRound] = useState(0);
+  if (picked === undefined && running[0] !== undefined) setPicked(running[0]);
+  if (picked === undefined)
+    return pods.error ? (
+      <Failure error={pods.error} />
+    ) : pods.isComplete ? (
+      <Empty>{t.nothingRunning}</Empty>
+    ) : (
+      <Loading />
+    );
+  const offered = running.some(({ id }) => id === picked.id) ? running : [picked, ...running];
+  const options = offered.map(({ id, pod, container }) => [id, `${pod.metadata.name} / ${container}`] as const);
+  return (
+    <>
+      <div class="actions">
+        <Select
+          label={t.container}
+          value={picked.id}
+          options={options}
+          onChange={(id) => setPicked(offered.find((each) => each.id === id))}
+        />
+        <Button icon="restart" onClick={() => setRound(round + 1)}>
+          {t.newShell}
+        </Button>
+        <span class="muted">{t.leaveTerminal}</span>
+      </div>
+      <Shell key={`${picked.id} ${round}`} pod={picked.pod} container={picked.container} />
+    </>
+  );
+}
+
+function Shell({ pod, container }: { readonly pod: Pod; readonly container: string }) {
+  const holder = useRef<HTMLDivElement>(null);
+  const [end, setEnd] = useState<string | undefined>(undefined);
+  useTask(async (ended) => {
+    const terminal = openTerminal(holder.current!, ended);
+    const message = await connect(terminal, { pod, container }, ended).catch(() => whyRefused(pod));
+    if (!ended.aborted) setEnd(message);
+  }, []);
+  return (
+    <>
+      {end && <Notice tone="idle">{end}</Notice>}
+      <div class="terminal-frame">
+        <div ref={holder} />
+      </div>
+    </>
+  );
+}
+
+function openTerminal(element: HTMLElement, ended: AbortSignal): Xterm {
+  Xterm.strings.promptLabel = t.tabs.terminal;
+  const terminal = new Xterm({
+    ...{ fontFamily: styleToken("mono"), fontSize: 13, lineHeight: 1.2, scrollback: 5_000, screenReaderMode: true },
+    theme: { background: styleToken("terminal"), foreground: styleToken("on-terminal") },
+    minimumContrastRatio: 4.5,
+  });
+  const fit = new FitAddon();
+  terminal.loadAddon(fit);
+  terminal.open(element);
+  // The shell gets Tab. Shift+Tab is left to the browser, so the keyboard is not trapped.
+  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey));
+  const observer = new ResizeObserver(() => fit.fit());
+  observer.observe(element);
+  ended.addEventListener("abort", () => (observer.disconnect(), terminal.dispose()));
+  return terminal;
+}
+
+/** Resolves with the reason why the shell has ended. */
+async function connect(
+  terminal: Xterm,
+  { pod, container }: { readonly pod: Pod; readonly container: string },
+  ended: AbortSignal,
+): Promise<string> {
+  const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
+  for (const word of shell) query.append("command", word);
+  let status: Status | undefined;
+  await runSocket(`${pathOfObject(known.pods, pod, "exec")}?${query}`, {
+    protocol: "v4.channel.k8s.io",
+    signal: ended,
+    onOpen(send) {
+      const sendOn = (id: number, text: string) => send(new TextEncoder().encode(String.fromCharCode(id) + text));
+      const sendSize = () => sendOn(channel.resize, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
+      terminal.onData((text) => sendOn(channel.stdin, text));
+      terminal.onResize(sendSize);
+      sendSize();
+      terminal.focus();
+    },
+    onMessage(message) {
+      const bytes = new Uint8Array(message as ArrayBuffer);
+      if (bytes[0] === channel.stdout) terminal.write(bytes.subarray(1));
+      if (bytes[0] === channel.status && bytes.length > 1)
+        status = JSON.parse(new TextDecoder().decode(bytes.subarray(1)));
+    },
+  });
+  if (status === undefined) return t.connectionEnded;
+  return status.status === "Success" || status.reason === "NonZeroExitCode"
+    ? t.shellEnded
+    : `${t.noShell} (${status.message})`;
+}
+
+/** A browser does not show the answer to a handshake, so the most likely reason is asked for. */
+async function whyRefused({ metadata: { namespace, name } }: Pod): Promise<string> {
+  const resourceAttributes = { namespace, name, verb: "create", resource: "pods", subresource: "exec" };
+  const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+  const review = await create<SelfSubjectAccessReview>(path, { metadata: {}, spec: { resourceAttributes } }).catch(
+    () => undefined,
+  );
+  return review?.status?.allowed === false ? t.mayNotExec : t.execRefused;
+}

@@ -1,0 +1,28 @@
+import type { ComponentType } from "preact";
+import type { KubeObject } from "../../../api/index.ts";
+import type { Resource } from "../../model/resources.ts";
+import type { IconName } from "../components/icon.tsx";
+import type { Selection } from "../state/lists.ts";
+
+export interface ViewProps<T extends KubeObject = KubeObject> {
+  readonly resource: Resource;
+  readonly object: T;
+}
+
+export interface Action {
+  readonly icon: IconName;
+  readonly label: string;
+  readonly isDisabled?: boolean;
+  /** Asks a question, or makes the change at once and resolves with the message of its success. */
+  readonly run: () => Promise<string | void> | void;
+}
+
+/** What the page of an object shows besides that which all kinds have. */
+export interface View<T extends KubeObject> {
+  /** Beside the name. */
+  readonly Status?: ComponentType<ViewProps<T>>;
+  readonly actionsOf?: (props: ViewProps<T>) => readonly Action[];
+  readonly Summary?: ComponentType<ViewProps<T>>;
+  /** The pods of the tabs for logs and terminal. Undefined: the object has none. */
+  readonly podsOf?: (object: T) => Selection | undefined;
+}

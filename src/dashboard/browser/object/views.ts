@@ -1,0 +1,31 @@
+/** The kinds with a view of their own. To add one, write its file and a line here. */
+import type { KubeObject } from "../../../api/index.ts";
+import { type Resource, resourceName } from "../../model/resources.ts";
+import { type TabName, tabNames } from "../../model/routes.ts";
+import { configMapView, secretView } from "./data.tsx";
+import { nodeView } from "./node.tsx";
+import { podView } from "./pod.tsx";
+import { ingressView, serviceView } from "./service.tsx";
+import type { View } from "./view.ts";
+import { cronJobView, workloadView } from "./workload.tsx";
+
+const views = new Map<string, unknown>([
+  ["pods", podView],
+  ["nodes", nodeView],
+  ["services", serviceView],
+  ["configmaps", configMapView],
+  ["secrets", secretView],
+  ["ingresses.networking.k8s.io", ingressView],
+  ["deployments.apps", workloadView],
+  ["statefulsets.apps", workloadView],
+  ["daemonsets.apps", workloadView],
+  ["replicasets.apps", workloadView],
+  ["jobs.batch", workloadView],
+  ["cronjobs.batch", cronJobView],
+]);
+
+export const viewOf = (resource: Resource) => (views.get(resourceName(resource)) ?? {}) as View<KubeObject>;
+
+export function tabsOf(resource: Resource): readonly TabName[] {
+  return tabNames.filter((tab) => viewOf(resource).podsOf || (tab !== "logs" && tab !== "terminal"));
+}

@@ -1,0 +1,200 @@
+import { useMemo } from "preact/hooks";
+import { formatLabelSelector, isControlledBy, selectorFromLabels, selectorMatches } from "../../../api/index.ts";
+import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
+import type { CronJob } from "../../../api/types/batch.v1.ts";
+import { type Revision, revisionsOf } from "../../model/changes.ts";
+import { sortedBy } from "../../model/filter.ts";
+import { known } from "../../model/resources.ts";
+import { imagesOf, templateOf, type Workload, workloadSummary } from "../../model/summaries.ts";
+import { routesOf } from "../../model/topology.ts";
+import { requestsOf, sumOf } from "../../model/usage.ts";
+import { Age, Button, Card, chips, Empty, Facts, ObjectLink, Status } from "../components/basics.tsx";
+import { PodTable } from "../components/object-tables.tsx";
+import { UsageCharts } from "../components/usage.tsx";
+import { useObjects } from "../state/lists.ts";
+import { subjectOf, useMeasurements } from "../state/measurements.ts";
+import { isPast } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { HostLink } from "./service.tsx";
+import { OwnProblems } from "./shared.tsx";
+import type { View, ViewProps } from "./view.ts";
+import { askRollback, cronJobActions, revisionHolders, selectionOf, workloadActions } from "./workload-actions.ts";
+
+/** Deployments, StatefulSets, DaemonSets, ReplicaSets and Jobs: what is used here is the same in all. */
+export const workloadView: View<Deployment> = {
+  Status: WorkloadStatus,
+  actionsOf: workloadActions,
+  Summary,
+  podsOf: selectionOf,
+};
+
+export const cronJobView: View<CronJob> = {
+  Status: WorkloadStatus,
+  actionsOf: cronJobActions,
+  Summary: CronJobSummary,
+};
+
+function WorkloadStatus({ resource: { kind }, object }: ViewProps<Workload>) {
+  const { state, tone, pods } = workloadSummary(kind, object);
+  return (
+    <Status tone={tone}>
+      {t.workloadStates[state]} {pods?.join(" / ")}
+    </Status>
+  );
+}
+
+function Summary(props: ViewProps<Deployment>) {
+  const {
+    resource: { kind },
+    object,
+  } = props;
+  const {
+    metadata: { namespace },
+    spec,
+  } = object;
+  const pods = useObjects(known.pods, selectionOf(object));
+  const measurements = useMeasurements("pods", selectionOf(object));
+  const requested = useMemo(() => sumOf(pods.items.map(requestsOf)), [pods]);
+  const key = { Deployment: "deployments", StatefulSet: "statefulSets", DaemonSet: "daemonSets", Job: "jobs" }[kind];
+  const { services, hosts } = useAddresses(object);
+  return (
+    <>
+      <OwnProblems state={{ pods: pods.items, ...(key ? { [key]: [object] } : {}) }} namespace={namespace} />
+      <div class="card">
+        <Facts
+          isRow
+          facts={[
+            [t.image, imagesOf(spec?.template).join(", ")],
+            [t.host, hosts.map((host) => <HostLink host={host} />)],
+            [t.services, services.map(({ metadata }) => <ObjectLink to={{ kind: "Service", ...metadata }} />)],
+            [t.strategy, spec?.strategy?.type],
+            [t.selector, chips([formatLabelSelector(spec?.selector)])],
+          ]}
+        />
+      </div>
+      <Card title={t.pods}>
+        <PodTable list={pods} measurements={measurements} without="namespace" />
+      </Card>
+      {pods.items.length > 0 && (
+        <UsageCharts
+          subject={subjectOf(pods.items)}
+          measurements={measurements}
+          bound={requested}
+          describeBound={t.ofRequested}
+        />
+      )}
+      {revisionHolders[kind] && <Revisions {...props} />}
+    </>
+  );
+}
+
+/** The Services that select the pods of a workload, and the hosts that lead to them. */
+function useAddresses({ metadata: { namespace }, spec }: Deployment) {
+  const services = useObjects(known.services, { namespace }).items.filter((service) => {
+    const selector = selectorFromLabels(service.spec?.selector);
+    return selector.length > 0 && selectorMatches(selector, spec?.template.metadata?.labels);
+  });
+  const routes = useObjects(known.ingresses, { namespace }).items.flatMap(routesOf);
+  const own = routes.filter(({ service }) => services.some(({ metadata }) => metadata.name === service));
+  return { services, hosts: [...new Set(own.map(({ host }) => host))] };
+}
+
+function Revisions(props: ViewProps<Deployment>) {
+  const {
+    resource: { kind },
+    object,
+  } = props;
+  const holder = revisionHolders[kind]!;
+  const revisions = revisionsOf(object, useObjects(holder, selectionOf(object)).items);
+  if (revisions.length === 0) return null;
+  return (
+    <Card title={t.revisions}>
+      <ul class="entries">
+        {revisions.map((revision, at) => {
+          const {
+            number,
+            template,
+            cause,
+            object: { metadata, status },
+          } = revision as Revision & { object: ReplicaSet };
+          return (
+            <li key={metadata.uid}>
+              <ObjectLink to={{ kind: holder.kind, ...metadata }}>#{number}</ObjectLink>
+              <div>
+                {imagesOf(template).join(", ")} {cause && <span class="muted">{cause}</span>}
+              </div>
+              {status && status.replicas > 0 && <span>{t.podCount(status.replicas)}</span>}
+              <span class="muted">
+                <Age time={metadata.creationTimestamp} as={t.ago} />
+              </span>
+              <span class="entry-end">
+                {at === 0 ? (
+                  <span class="chip">{t.current}</span>
+                ) : (
+                  !isPast.value && (
+                    <Button
+                      icon="rollback"
+                      isDisabled={object.spec?.paused}
+                      onClick={() => askRollback(props, revision)}
+                    >
+                      {t.rollBack}
+                      <span class="hidden"> #{number}</span>
+                    </Button>
+                  )
+                )}
+              </span>
+            </li>
+          );
+        })}
+      </ul>
+    </Card>
+  );
+}
+
+function CronJobSummary({ object }: ViewProps<CronJob>) {
+  const {
+    metadata: { namespace },
+    spec,
+    status,
+  } = object;
+  const jobs = useObjects(known.jobs, { namespace }).items.filter((job) => isControlledBy(job, object));
+  return (
+    <>
+      <div class="card">
+        <Facts
+          isRow
+          facts={[
+            [
+              t.schedule,
+              <code>
+                {spec?.schedule} {spec?.timeZone}
+              </code>,
+            ],
+            [t.image, imagesOf(templateOf(object)).join(", ")],
+            [t.lastRun, status?.lastScheduleTime && <Age time={status.lastScheduleTime} as={t.ago} />],
+            [t.lastSuccess, status?.lastSuccessfulTime && <Age time={status.lastSuccessfulTime} as={t.ago} />],
+          ]}
+        />
+      </div>
+      <Card title={t.jobs}>
+        {jobs.length === 0 ? (
+          <Empty>{t.nothingHere}</Empty>
+        ) : (
+          <ul class="entries">
+            {sortedBy(jobs, ({ metadata }) => metadata.creationTimestamp, true).map((job) => (
+              <li key={job.metadata.uid}>
+                <div>
+                  <ObjectLink to={{ kind: "Job", ...job.metadata }} />
+                </div>
+                <WorkloadStatus resource={known.jobs} object={job} />
+                <span class="muted">
+                  <Age time={job.metadata.creationTimestamp} as={t.ago} />
+                </span>
+              </li>
+            ))}
+          </ul>
+        )}
+      </Card>
+    </>
+  );
+}

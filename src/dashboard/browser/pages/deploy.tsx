@@ -1,0 +1,100 @@
+/** From an image to an address in one form. It makes the same objects as `agent deploy`. */
+import { useState } from "preact/hooks";
+import { manifestsOf } from "../../../api/application/index.ts";
+import { collectionPath } from "../../../api/client/index.ts";
+import { applicationOf, nameOfImage } from "../../model/deploy-form.ts";
+import { known } from "../../model/resources.ts";
+import { formatRoute } from "../../model/routes.ts";
+import { Button, Failure, Field, Page } from "../components/basics.tsx";
+import { tell, useSubmit } from "../components/dialogs.tsx";
+import { create } from "../state/api.ts";
+import { resourceFor } from "../state/discovery.ts";
+import { go, namespace, placeOf, route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+export function Deploy() {
+  const [[image, typedName], setTyped] = useState(["", ""]);
+  const name = typedName || nameOfImage(image) || "shop";
+  const { submit, isBusy, error } = useSubmit(deploy);
+  const plain = { spellcheck: false, autocapitalize: "off", autocomplete: "off" } as const;
+  return (
+    <Page title={t.deployImage}>
+      <form class="card form narrow" onSubmit={submit}>
+        <Field label={t.image} hint={t.imageHint}>
+          {(ids) => (
+            <input
+              {...ids}
+              {...plain}
+              name="image"
+              required
+              placeholder="nginx:1.29"
+              onInput={({ currentTarget }) => setTyped([currentTarget.value, typedName])}
+            />
+          )}
+        </Field>
+        <div class="pair">
+          <Field label={t.port} hint={t.portHint}>
+            {(ids) => <input {...ids} name="port" type="number" min={1} max={65_535} />}
+          </Field>
+          <Field label={t.host} hint={t.hostHint}>
+            {(ids) => <input {...ids} {...plain} name="host" placeholder={`${name}.localhost`} />}
+          </Field>
+        </div>
+        <div class="pair divided">
+          <Field label={t.name}>
+            {(ids) => (
+              <input
+                {...ids}
+                {...plain}
+                name="name"
+                placeholder={name}
+                pattern="[a-z]([a-z0-9\-]*[a-z0-9])?"
+                title={t.nameRule}
+                onInput={({ currentTarget }) => setTyped([image, currentTarget.value])}
+              />
+            )}
+          </Field>
+          <Field label={t.namespace}>
+            {(ids) => (
+              <input {...ids} {...plain} name="namespace" required defaultValue={namespace.value || "default"} />
+            )}
+          </Field>
+          <Field label={t.replicas}>
+            {(ids) => <input {...ids} name="replicas" type="number" min={0} required defaultValue={1} />}
+          </Field>
+          <Field label={t.volumePath} hint={t.volumeHint}>
+            {(ids) => <input {...ids} {...plain} name="volume" placeholder="/data" pattern="/[^:]+" />}
+          </Field>
+        </div>
+        <Field label={t.variables} hint={t.variablesHint}>
+          {(ids) => <textarea {...ids} {...plain} name="variables" rows={3} />}
+        </Field>
+        <Failure error={error} />
+        <div class="actions end">
+          <Button look="primary" icon="deploy" isDisabled={isBusy}>
+            {t.deploy}
+          </Button>
+        </div>
+      </form>
+    </Page>
+  );
+}
+
+async function deploy(fields: Readonly<Record<string, string>>): Promise<void> {
+  const application = applicationOf(fields);
+  if ("fault" in application) throw new Error(t.formFaults[application.fault]);
+  const [own, manifests] = [fields["namespace"]!.trim(), manifestsOf(application)];
+  // Nothing is created unless the server accepts everything.
+  for (const isDryRun of [true, false]) {
+    for (const manifest of manifests) await create(collectionPath(resourceFor(manifest)!, own), manifest, { isDryRun });
+  }
+  tell(t.deployed(application.name));
+  go(
+    formatRoute({
+      ...route.value,
+      at: "",
+      filter: "",
+      place: placeOf(known.deployments, { namespace: own, name: application.name }),
+    }),
+  );
+}

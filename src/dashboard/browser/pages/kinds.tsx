@@ -1,0 +1,148 @@
+/** All kinds of the server, and the list of any of them, with the columns of `kubectl get`. */
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { DiscoveredResource } from "../../../api/client/index.ts";
+import { groupVersion, keyOf, type KubeObject } from "../../../api/index.ts";
+import type { ListMeta } from "../../../api/types/meta.v1.ts";
+import { sleep } from "../../../lib/base/index.ts";
+import { isRefusal, type ListState, loadingList } from "../../model/live-list.ts";
+import { type Resource, resourceName } from "../../model/resources.ts";
+import { searchText } from "../../model/summaries.ts";
+import { Button, Filter, Page } from "../components/basics.tsx";
+import { ageColumn, Count, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
+import { type Column, Table } from "../components/table.tsx";
+import { RowActions } from "../object/actions.tsx";
+import { menu } from "../shell/destinations.ts";
+import { requestJson, withQuery } from "../state/api.ts";
+import { clock } from "../state/clock.ts";
+import { discover, discovered, listableResources } from "../state/discovery.ts";
+import { pathOf, useTask, watch } from "../state/lists.ts";
+import { at, hrefOf, listOf, namespace, placeOf } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+export function Kinds() {
+  useEffect(() => void discover(), []);
+  const all = useMemo(listableResources, [discovered.value]);
+  const rows = useFiltered(all, (each) =>
+    `${each.kind} ${resourceName(each)} ${each.shortNames.join(" ")}`.toLowerCase(),
+  );
+  const columns = useMemo(
+    (): readonly Column<DiscoveredResource>[] => [
+      { title: t.kind, width: 3, isEssential: true, value: ({ kind }) => kind },
+      { title: t.apiVersion, width: 3, isEssential: true, value: groupVersion },
+      { title: t.shortNames, width: 1.5, value: ({ shortNames }) => shortNames.join(", ") },
+      { title: t.scope, width: 1.5, value: ({ namespaced }) => (namespaced ? t.namespace : t.cluster) },
+    ],
+    [],
+  );
+  return (
+    <Page title={t.allKinds} isFull beside={<Count shown={rows.length} all={all.length} />} actions={<Filter />}>
+      <Table
+        label={t.allKinds}
+        {...{ columns, rows }}
+        keyOf={resourceName}
+        hrefOf={(each) => hrefOf(listOf(each))}
+        state={{ isComplete: discovered.value !== undefined }}
+      />
+    </Page>
+  );
+}
+
+interface ServerTable {
+  readonly metadata: ListMeta;
+  readonly columnDefinitions: readonly { readonly name: string; readonly priority: number }[];
+  readonly rows: readonly { readonly cells: readonly unknown[]; readonly object: KubeObject }[] | null;
+}
+
+interface Row extends KubeObject {
+  readonly cells: readonly unknown[];
+}
+
+export function GenericList({ resource }: { readonly resource: Resource }) {
+  const { definitions, ...list } = useServerTable(pathOf(resource));
+  const rows = useFiltered(list.items, (row) => searchText(row, ...row.cells));
+  const hasNamespace = resource.namespaced && namespace.value === "";
+  const columns = useMemo(
+    (): readonly Column<Row>[] => [
+      nameColumn(),
+      ...(hasNamespace ? [namespaceColumn()] : []),
+      ...serverColumns(definitions),
+      ageColumn(),
+    ],
+    [definitions, hasNamespace],
+  );
+  const title =
+    menu()
+      .flat()
+      .find(({ place }) => "resource" in place && place.resource === resourceName(resource))?.title ?? resource.kind;
+  const create = (
+    <Button icon="create" href={hrefOf({ page: "create" }, resourceName(resource))}>
+      {t.create}
+    </Button>
+  );
+  return (
+    <Page
+      title={title}
+      isFull
+      beside={<Count shown={rows.length} all={list.items.length} />}
+      actions={[create, <Filter />]}
+    >
+      <Table
+        label={title}
+        actionsOf={(row) => <RowActions resource={resource} object={row} isPartial />}
+        {...{ columns, rows, keyOf }}
+        state={list}
+        hrefOf={({ metadata }) => hrefOf(placeOf(resource, metadata))}
+      />
+    </Page>
+  );
+}
+
+/** Without the columns of `-o wide`, and without name and age, which every list has. */
+function serverColumns(definitions: ServerTable["columnDefinitions"]): readonly Column<Row>[] {
+  return [...definitions.entries()]
+    .filter(([, { name, priority }]) => priority === 0 && !/^(name|age|created at)$/i.test(name))
+    .map(([index, { name }], position) => ({
+      ...{ title: name, width: 1.6, isEssential: position === 0 },
+      value: ({ cells: { [index]: cell } }) =>
+        typeof cell === "number" ? cell : cell === null || cell === "<none>" ? undefined : String(cell),
+    }));
+}
+
+type TableState = ListState<Row> & { readonly definitions: ServerTable["columnDefinitions"] };
+
+/** A WebSocket cannot ask for a Table. So a watch only tells that something has changed, and the table is read again. */
+function useServerTable(path: string): TableState {
+  const [state, setState] = useState<TableState>({ ...loadingList, definitions: [] });
+  const time = at.value;
+  useTask(
+    async (ended) => {
+      while (!ended.aborted) {
+        const startMs = clock.monotonicMs();
+        try {
+          const accept = "application/json;as=Table;g=meta.k8s.io;v=v1";
+          const table = await requestJson<ServerTable>(withQuery(path, { at: time }), { accept, signal: ended });
+          const items = (table.rows ?? []).map(({ cells, object }) => ({ cells, metadata: object.metadata }));
+          setState({ items, definitions: table.columnDefinitions ?? [], isComplete: true });
+          if (time !== "") return;
+          // Reading takes at most a tenth of the time.
+          await Promise.all([
+            nextChange(path, table.metadata, ended),
+            sleep(clock, Math.max(500, 10 * (clock.monotonicMs() - startMs))),
+          ]);
+        } catch (error) {
+          if (!ended.aborted) setState({ ...loadingList, definitions: [], error });
+          await sleep(clock, isRefusal(error) ? 60_000 : 3_000);
+        }
+      }
+    },
+    [path, time],
+  );
+  return state;
+}
+
+/** A kind that cannot be watched is read every ten seconds. */
+function nextChange(path: string, { resourceVersion }: ListMeta, ended: AbortSignal): Promise<void> {
+  const changed = new AbortController();
+  const url = withQuery(path, { watch: "true", resourceVersion, timeoutSeconds: "60" });
+  return watch(url, AbortSignal.any([ended, changed.signal]), () => changed.abort()).catch(() => sleep(clock, 10_000));
+}

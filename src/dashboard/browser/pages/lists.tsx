@@ -1,0 +1,113 @@
+/** The lists of pods, nodes and Events. */
+import { useMemo, useState } from "preact/hooks";
+import { keyOf } from "../../../api/index.ts";
+import type { Node } from "../../../api/types/core.v1.ts";
+import { formatBytes, formatCores } from "../../model/format.ts";
+import { known } from "../../model/resources.ts";
+import { nodeState, podState, searchText } from "../../model/summaries.ts";
+import { allocatableOf, type Amounts } from "../../model/usage.ts";
+import { Button, Filter, Meter, Page, Status } from "../components/basics.tsx";
+import {
+  ageColumn,
+  Count,
+  EventTable,
+  eventText,
+  nameColumn,
+  PodTable,
+  useFiltered,
+} from "../components/object-tables.tsx";
+import { type Column, Table } from "../components/table.tsx";
+import { RowActions } from "../object/actions.tsx";
+import { useObjects } from "../state/lists.ts";
+import { type Measurements, useMeasurements } from "../state/measurements.ts";
+import { hrefOf, namespace, placeOf } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+export function Pods() {
+  const list = useObjects(known.pods);
+  const rows = useFiltered(list.items, (pod) => podState(pod).text);
+  return (
+    <Page title={t.pods} isFull beside={<Count shown={rows.length} all={list.items.length} />} actions={<Filter />}>
+      <PodTable
+        {...{ list, rows }}
+        measurements={useMeasurements("pods")}
+        actionsOf={(pod) => <RowActions resource={known.pods} object={pod} />}
+        without={namespace.value ? "namespace" : undefined}
+      />
+    </Page>
+  );
+}
+
+export function Events() {
+  const [isWarningsOnly, setWarningsOnly] = useState(false);
+  const list = useObjects(known.events, isWarningsOnly ? { fieldSelector: "type=Warning" } : {});
+  const rows = useFiltered(list.items, eventText);
+  const toggle = (
+    <Button icon="warning" isPressed={isWarningsOnly} onClick={() => setWarningsOnly(!isWarningsOnly)}>
+      {t.warningsOnly}
+    </Button>
+  );
+  return (
+    <Page
+      title={t.events}
+      isFull
+      beside={<Count shown={rows.length} all={list.items.length} />}
+      actions={[toggle, <Filter />]}
+    >
+      <EventTable {...{ list, rows }} />
+    </Page>
+  );
+}
+
+export function Nodes() {
+  const list = useObjects(known.nodes);
+  const measurements = useMeasurements("nodes");
+  const rows = useFiltered(list.items, (node) =>
+    searchText(node, t.nodeStates[nodeState(node).state], addressOf(node)),
+  );
+  const columns = useMemo(
+    (): readonly Column<Node>[] => [
+      { ...nameColumn(), width: 2 },
+      {
+        ...{ title: t.status, width: 130, isEssential: true, value: (node) => nodeState(node).state },
+        cell: (node) => <Status tone={nodeState(node).tone}>{t.nodeStates[nodeState(node).state]}</Status>,
+      },
+      usageColumn("cores", measurements),
+      usageColumn("bytes", measurements),
+      { title: t.address, width: 1.5, value: addressOf },
+      { title: t.version, width: 1.5, value: ({ status }) => status?.nodeInfo?.kubeletVersion },
+      ageColumn(),
+    ],
+    [measurements],
+  );
+  return (
+    <Page title={t.nodes} isFull beside={<Count shown={rows.length} all={list.items.length} />} actions={<Filter />}>
+      <Table
+        label={t.nodes}
+        actionsOf={(node) => <RowActions resource={known.nodes} object={node} />}
+        {...{ columns, rows, keyOf }}
+        state={list}
+        hrefOf={({ metadata }) => hrefOf(placeOf(known.nodes, metadata))}
+      />
+    </Page>
+  );
+}
+
+const addressOf = ({ status }: Node) => status?.addresses?.[0]?.address;
+
+function usageColumn(field: keyof Amounts, measurements: Measurements): Column<Node> {
+  const [title, format] = field === "cores" ? [t.cpu, formatCores] : [t.memory, formatBytes];
+  const used = (node: Node) => measurements.get(keyOf(node))?.[field];
+  const share = (node: Node) => (used(node) === undefined ? undefined : used(node)! / allocatableOf(node)[field]);
+  const cell = (node: Node) => {
+    const all = format(allocatableOf(node)[field]);
+    return used(node) === undefined ? (
+      `– / ${all}`
+    ) : (
+      <Meter share={share(node)!}>
+        {format(used(node)!)} / {all}
+      </Meter>
+    );
+  };
+  return { title, width: field === "cores" ? 180 : 230, isDescending: true, value: share, cell };
+}

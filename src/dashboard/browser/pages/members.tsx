@@ -1,0 +1,75 @@
+/** The members of the store, as `agent member list` shows them. */
+import type { StoreMember } from "../../../api/problems/index.ts";
+import type { Tone } from "../../model/summaries.ts";
+import { Facts, Failure, Loading, Notice, ObjectLink, Page, Status } from "../components/basics.tsx";
+import { requestJson } from "../state/api.ts";
+import { useLoaded } from "../state/lists.ts";
+import { isPast } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+interface Member extends StoreMember {
+  readonly role: keyof typeof t.roles;
+  readonly id: string;
+  readonly address: string;
+  readonly zone: string;
+  readonly behind?: number;
+}
+
+export function Members() {
+  const { value, error } = useLoaded(
+    "members",
+    (signal) => requestJson<readonly Member[]>("/kubun/v1/members", { signal }),
+    2_000,
+  );
+  const members = value?.filter(({ role }) => role !== "worker");
+  return (
+    <Page title={t.members}>
+      {isPast.value && <Notice tone="idle">{t.onlyPresent}</Notice>}
+      <Failure error={error} />
+      {members ? <Quorum members={members} /> : !error && <Loading />}
+      <div class="tiles">
+        {members?.map((member) => (
+          <MemberCard key={member.name} {...member} />
+        ))}
+      </div>
+    </Page>
+  );
+}
+
+function Quorum({ members }: { readonly members: readonly Member[] }) {
+  const voters = members.filter(({ role }) => role === "leader" || role === "voter");
+  if (voters.length === 0) return <Notice tone="idle">{t.noVoters}</Notice>;
+  const needed = Math.floor(voters.length / 2) + 1;
+  if (!voters.some(({ role }) => role === "leader"))
+    return <Notice tone="bad">{t.noLeader(needed, voters.length)}</Notice>;
+  const active = voters.filter(({ isActive }) => isActive !== false).length;
+  const tone: Tone = active < voters.length ? "busy" : active > needed ? "good" : "idle";
+  return (
+    <Notice tone={tone}>{t.quorum({ active, voters: voters.length, spare: Math.max(0, active - needed) })}</Notice>
+  );
+}
+
+function MemberCard({ name, role, id, address, zone, behind, isActive, lostEntries }: Member) {
+  return (
+    <section class={`card ${role === "leader" ? "leader" : ""}`}>
+      <div class="card-head">
+        <h2>
+          <ObjectLink to={{ kind: "Node", name }} />
+        </h2>
+        <Status tone={isActive === false ? "bad" : role === "joining" ? "busy" : "good"}>
+          {isActive === false ? t.silent : t.roles[role]}
+        </Status>
+      </div>
+      <Facts
+        facts={[
+          [t.role, t.roles[role]],
+          [t.address, address],
+          [t.zone, zone],
+          [t.behind, behind],
+          [t.lostWrites, lostEntries],
+          ["ID", id],
+        ]}
+      />
+    </section>
+  );
+}

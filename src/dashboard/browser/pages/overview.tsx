@@ -1,0 +1,135 @@
+/** The first page: what is wrong, and then how the cluster is. */
+import type { ComponentChildren } from "preact";
+import { useMemo } from "preact/hooks";
+import { keyOf } from "../../../api/index.ts";
+import type { ClusterState } from "../../../api/problems/index.ts";
+import { known } from "../../model/resources.ts";
+import type { Place } from "../../model/routes.ts";
+import { hasEnded, nodeState, podState, type Tone, workloadSummary } from "../../model/summaries.ts";
+import { allocatableOf, sumOf } from "../../model/usage.ts";
+import { Button, Card, Empty, Failure, Loading, Notice, Page } from "../components/basics.tsx";
+import { EventTable } from "../components/object-tables.tsx";
+import { ProblemList } from "../components/problems.tsx";
+import { UsageCharts } from "../components/usage.tsx";
+import { subjectOf, useMeasurements } from "../state/measurements.ts";
+import { hrefOf, listOf, namespace } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { type Findings, useProblems } from "../state/problems.ts";
+
+export function Overview() {
+  const findings = useProblems(namespace.value);
+  const { state, problems } = findings;
+  const count = problems.length > 0 && (
+    <span class="count" role="status">
+      {t.problemCount(problems.length)}
+    </span>
+  );
+  return (
+    <Page title={t.overview} beside={count}>
+      <ProblemList problems={problems} />
+      <Verdict {...findings} />
+      <Tiles state={state} />
+      {state.pods?.length === 0 && (
+        <div class="card">
+          <Empty>
+            {t.nothingRuns}
+            <Button look="primary" icon="deploy" href={hrefOf({ page: "deploy" })}>
+              {t.deployImage}
+            </Button>
+          </Empty>
+        </div>
+      )}
+      {namespace.value === ""
+        ? state.nodes && <ClusterUsage state={state} />
+        : state.pods && <NamespaceUsage key={namespace.value} state={state} />}
+      {state.events && state.events.length > 0 && (
+        <Card title={t.recentWarnings}>
+          <EventTable list={{ items: state.events, isComplete: true }} />
+        </Card>
+      )}
+    </Page>
+  );
+}
+
+/** Says that nothing is wrong only about what the user may read. */
+function Verdict({ problems, isComplete, refused, error }: Findings) {
+  if (error) return <Failure error={error} />;
+  if (refused.includes("pods"))
+    return <Notice tone="idle">{namespace.value === "" ? t.chooseNamespace : t.mayNotReadPods}</Notice>;
+  if (!isComplete) return problems.length === 0 ? <Loading /> : null;
+  const unchecked = refused.length > 0 && <p class="muted">{t.notChecked(refused.join(", "))}</p>;
+  return problems.length > 0 ? (
+    unchecked || null
+  ) : (
+    <Notice tone="good">
+      <strong>{t.nothingWrong}</strong>
+      {unchecked}
+    </Notice>
+  );
+}
+
+function Tiles({ state }: { readonly state: ClusterState }) {
+  const { nodes, pods, deployments, statefulSets, daemonSets } = state;
+  const podTones = useMemo(() => pods?.filter((pod) => !hasEnded(pod)).map((pod) => podState(pod).tone), [pods]);
+  const workloadTones = Object.entries({
+    Deployment: deployments,
+    StatefulSet: statefulSets,
+    DaemonSet: daemonSets,
+  }).flatMap(([kind, all = []]) => all.map((each) => workloadSummary(kind, each).tone));
+  return (
+    <div class="tiles">
+      {nodes && (
+        <Tile place={listOf(known.nodes)} tones={nodes.map((node) => nodeState(node).tone)}>
+          {t.nodes}
+        </Tile>
+      )}
+      {deployments && (
+        <Tile place={{ page: "workloads" }} tones={workloadTones.filter((tone) => tone !== "idle")}>
+          {t.workloads}
+        </Tile>
+      )}
+      {podTones && (
+        <Tile place={listOf(known.pods)} tones={podTones}>
+          {t.pods}
+        </Tile>
+      )}
+    </div>
+  );
+}
+
+interface TileProps {
+  readonly place: Place;
+  readonly tones: readonly Tone[];
+  readonly children: ComponentChildren;
+}
+
+function Tile({ place, tones, children }: TileProps) {
+  const counts = (["good", "busy", "bad"] as const).map(
+    (tone) => [tone, tones.filter((each) => each === tone).length] as const,
+  );
+  return (
+    <a class="card tile" href={hrefOf(place)}>
+      <span>{children}</span>
+      <span class="muted">
+        <strong>{counts[0]![1].toLocaleString()}</strong> {t.ofReady(tones.length)}
+      </span>
+      <span class="bar">
+        {counts.map(([tone, count]) => count > 0 && <span class={tone} style={{ flexGrow: count }} />)}
+      </span>
+    </a>
+  );
+}
+
+function ClusterUsage({ state: { nodes = [] } }: { readonly state: ClusterState }) {
+  return (
+    <UsageCharts
+      subject={{ nodes: nodes.map(keyOf) }}
+      measurements={useMeasurements("nodes")}
+      bound={sumOf(nodes.map(allocatableOf))}
+    />
+  );
+}
+
+function NamespaceUsage({ state: { pods = [] } }: { readonly state: ClusterState }) {
+  return <UsageCharts subject={subjectOf(pods)} measurements={useMeasurements("pods")} />;
+}

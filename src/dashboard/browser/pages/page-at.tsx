@@ -1,0 +1,58 @@
+/** The page of each address. */
+import type { ComponentType } from "preact";
+import type { Resource } from "../../model/resources.ts";
+import type { PageName, Place } from "../../model/routes.ts";
+import { Empty, lazy, Loading, Page } from "../components/basics.tsx";
+import { ObjectPage } from "../object/object-page.tsx";
+import { discovered, resourceNamed } from "../state/discovery.ts";
+import { t } from "../state/preferences.ts";
+import { Deploy } from "./deploy.tsx";
+import { GenericList, Kinds } from "./kinds.tsx";
+import { Events, Nodes, Pods } from "./lists.tsx";
+import { Members } from "./members.tsx";
+import { Network } from "./network.tsx";
+import { Overview } from "./overview.tsx";
+import { Workloads } from "./workloads.tsx";
+
+const pages: Readonly<Record<PageName, ComponentType>> = {
+  overview: Overview,
+  workloads: Workloads,
+  network: Network,
+  members: Members,
+  kinds: Kinds,
+  deploy: Deploy,
+  create: lazy(async () => (await import("../editor/create.tsx")).Create),
+};
+
+/** By the names of resources. All others have the server's table. */
+const lists: Readonly<Record<string, ComponentType<{ readonly resource: Resource }>>> = {
+  pods: Pods,
+  nodes: Nodes,
+  events: Events,
+};
+
+export function PageAt({ place }: { readonly place: Place | undefined }) {
+  if (place === undefined)
+    return (
+      <Page title={t.notFound}>
+        <Empty>{t.noSuchPage}</Empty>
+      </Page>
+    );
+  if (place.page !== "list" && place.page !== "object") {
+    const Named = pages[place.page];
+    return <Named />;
+  }
+  const resource = resourceNamed(place.resource);
+  if (resource === undefined) {
+    return discovered.value ? (
+      <Page title={t.notFound}>
+        <Empty>{t.noSuchKind(place.resource)}</Empty>
+      </Page>
+    ) : (
+      <Loading />
+    );
+  }
+  if (place.page === "object") return <ObjectPage resource={resource} place={place} />;
+  const List = Object.hasOwn(lists, place.resource) ? lists[place.resource]! : GenericList;
+  return <List resource={resource} />;
+}

@@ -1,0 +1,103 @@
+/** Deployments, StatefulSets, DaemonSets, CronJobs and Jobs in one list. */
+import { useMemo } from "preact/hooks";
+import { controllerOf, type KubeObject } from "../../../api/index.ts";
+import type { CronJob } from "../../../api/types/batch.v1.ts";
+import { known, type Resource } from "../../model/resources.ts";
+import {
+  imagesOf,
+  searchText,
+  templateOf,
+  type Workload,
+  type WorkloadSummary,
+  workloadSummary,
+} from "../../model/summaries.ts";
+import { Button, Filter, Page, Status } from "../components/basics.tsx";
+import { ageColumn, Count, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
+import { type Column, Table } from "../components/table.tsx";
+import { RowActions } from "../object/actions.tsx";
+import { useObjects } from "../state/lists.ts";
+import { hrefOf, namespace, placeOf } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+interface Row extends KubeObject, WorkloadSummary {
+  readonly resource: Resource;
+  readonly workload: Workload;
+  readonly images: string;
+  readonly schedule: string | undefined;
+}
+
+const resources: readonly Resource<Workload>[] = [
+  known.deployments,
+  known.statefulSets,
+  known.daemonSets,
+  known.cronJobs,
+  known.jobs,
+];
+
+export function Workloads() {
+  const lists = resources.map((resource) => useObjects(resource));
+  // The Jobs of a CronJob are on its page.
+  const all = useMemo(
+    () =>
+      resources.flatMap((resource, at) =>
+        lists[at]!.items.filter((each) => controllerOf(each)?.kind !== "CronJob").map((each) => rowOf(resource, each)),
+      ),
+    lists,
+  );
+  const rows = useFiltered(all, (row) => searchText(row, row.resource.kind, t.workloadStates[row.state], row.images));
+  const state = {
+    isComplete: lists.every(({ isComplete }) => isComplete),
+    error: lists.find(({ error }) => error)?.error,
+  };
+  const columns = useMemo(() => columnsOf(namespace.value === ""), [namespace.value]);
+  const empty =
+    all.length > 0
+      ? undefined
+      : [
+          t.nothingRuns,
+          <Button look="primary" icon="deploy" href={hrefOf({ page: "deploy" })}>
+            {t.deployImage}
+          </Button>,
+        ];
+  return (
+    <Page title={t.workloads} isFull beside={<Count shown={rows.length} all={all.length} />} actions={<Filter />}>
+      <Table
+        label={t.workloads}
+        actionsOf={({ resource, workload }) => <RowActions resource={resource} object={workload} />}
+        {...{ columns, rows, state, empty }}
+        keyOf={({ metadata }) => metadata.uid!}
+        hrefOf={({ resource, metadata }) => hrefOf(placeOf(resource, metadata))}
+      />
+    </Page>
+  );
+}
+
+function rowOf(resource: Resource, workload: Workload): Row {
+  const [images, schedule] = [imagesOf(templateOf(workload)).join(", "), (workload as CronJob).spec?.schedule];
+  return {
+    resource,
+    workload,
+    metadata: workload.metadata,
+    images,
+    schedule,
+    ...workloadSummary(resource.kind, workload),
+  };
+}
+
+function columnsOf(hasNamespace: boolean): readonly Column<Row>[] {
+  return [
+    { ...nameColumn(), width: 2 },
+    ...(hasNamespace ? [namespaceColumn()] : []),
+    { title: t.kind, width: 116, value: ({ resource }) => resource.kind },
+    {
+      ...{ title: t.status, width: 136, isEssential: true, value: ({ state }) => t.workloadStates[state] },
+      cell: ({ tone, state }) => <Status tone={tone}>{t.workloadStates[state]}</Status>,
+    },
+    {
+      ...{ title: t.pods, width: 104, isDescending: true, value: ({ pods }) => pods?.[1] },
+      cell: ({ pods, schedule }) => (pods ? pods.join(" / ") : <code>{schedule}</code>),
+    },
+    { title: t.image, width: 3, value: ({ images }) => images },
+    ageColumn(),
+  ];
+}

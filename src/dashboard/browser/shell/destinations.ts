@@ -1,0 +1,41 @@
+/** The pages that the menu and the search offer. */
+import { known } from "../../model/resources.ts";
+import type { Place } from "../../model/routes.ts";
+import type { IconName } from "../components/icon.tsx";
+import { listOf } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+export interface Destination {
+  readonly title: string;
+  readonly icon: IconName;
+  readonly place: Place;
+}
+
+export const menu = (): readonly (readonly Destination[])[] => [
+  [
+    { title: t.overview, icon: "overview", place: { page: "overview" } },
+    { title: t.workloads, icon: "workloads", place: { page: "workloads" } },
+    { title: t.pods, icon: "pods", place: listOf(known.pods) },
+    { title: t.events, icon: "events", place: listOf(known.events) },
+  ],
+  [
+    { title: t.network, icon: "network", place: { page: "network" } },
+    { title: t.services, icon: "services", place: listOf(known.services) },
+    { title: t.ingresses, icon: "ingresses", place: listOf(known.ingresses) },
+  ],
+  [
+    { title: t.configMaps, icon: "configMaps", place: listOf(known.configMaps) },
+    { title: t.secrets, icon: "secrets", place: listOf(known.secrets) },
+    { title: t.claims, icon: "storage", place: listOf(known.persistentVolumeClaims) },
+  ],
+  [
+    { title: t.nodes, icon: "nodes", place: listOf(known.nodes) },
+    { title: t.members, icon: "members", place: { page: "members" } },
+    { title: t.allKinds, icon: "kinds", place: { page: "kinds" } },
+  ],
+];
+
+export const creations = (): readonly Destination[] => [
+  { title: t.deployImage, icon: "deploy", place: { page: "deploy" } },
+  { title: t.createFromYaml, icon: "create", place: { page: "create" } },
+];

@@ -1,0 +1,146 @@
+/** One search for pages, kinds, namespaces and objects. */
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { known, type Resource } from "../../model/resources.ts";
+import { formatRoute, type Place, type TabName } from "../../model/routes.ts";
+import { bestMatches, parseCommand, type Searchable } from "../../model/search.ts";
+import { Empty } from "../components/basics.tsx";
+import { Modal } from "../components/dialogs.tsx";
+import { Icon, type IconName } from "../components/icon.tsx";
+import { tabsOf } from "../object/views.ts";
+import { listableResources } from "../state/discovery.ts";
+import { useObjects } from "../state/lists.ts";
+import { go, hrefOf, listOf, mayLeave, placeOf, route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { creations, menu } from "./destinations.ts";
+
+interface Entry extends Searchable {
+  readonly icon: IconName;
+  readonly note: string;
+  readonly href: () => string;
+}
+
+/** Secrets are left out, so that a search does not download them. */
+const searched: readonly (readonly [Resource, IconName])[] = [
+  ...[known.deployments, known.statefulSets, known.daemonSets, known.cronJobs, known.jobs].map(
+    (each) => [each, "workloads"] as const,
+  ),
+  [known.services, "services"],
+  [known.ingresses, "ingresses"],
+  [known.nodes, "nodes"],
+  [known.configMaps, "configMaps"],
+  [known.persistentVolumeClaims, "storage"],
+  [known.pods, "pods"],
+];
+
+const resultsMax = 30;
+
+export function Palette({ onClose }: { readonly onClose: () => void }) {
+  const [text, setText] = useState("");
+  const [chosen, setChosen] = useState(0);
+  const { query, tab } = parseCommand(text);
+  const entries = useEntries(tab);
+  const results = useMemo(() => bestMatches(entries, query, resultsMax), [entries, query]);
+  const index = Math.min(chosen, results.length - 1);
+  useLayoutEffect(() => document.getElementById(`result-${index}`)?.scrollIntoView({ block: "nearest" }), [index]);
+  const open = (entry: Entry | undefined) => {
+    if (entry === undefined) return;
+    onClose();
+    if (mayLeave.peek()?.() !== false) go(entry.href());
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const move = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
+    // Enter also ends the composition of a Korean syllable.
+    if (move === undefined || event.isComposing) return;
+    event.preventDefault();
+    if (move === 0) open(results[index]);
+    else setChosen((index + move + results.length) % Math.max(1, results.length));
+  };
+  return (
+    <Modal label={t.search} look="palette" onClose={onClose}>
+      <div class="palette-input">
+        <Icon name="search" />
+        <input
+          role="combobox"
+          aria-label={t.search}
+          aria-expanded={results.length > 0}
+          aria-controls="results"
+          aria-activedescendant={index >= 0 ? `result-${index}` : undefined}
+          placeholder={t.searchHint}
+          spellcheck={false}
+          autocomplete="off"
+          value={text}
+          onKeyDown={onKeyDown}
+          onInput={({ currentTarget }) => (setText(currentTarget.value), setChosen(0))}
+        />
+      </div>
+      <div id="results" role="listbox" aria-label={t.results} hidden={results.length === 0}>
+        {results.map((entry, at) => (
+          <div
+            id={`result-${at}`}
+            role="option"
+            aria-selected={at === index}
+            onClick={() => open(entry)}
+            onPointerMove={() => setChosen(at)}
+          >
+            <Icon name={entry.icon} />
+            <span>{entry.title}</span>
+            <span class="muted">{entry.note}</span>
+          </div>
+        ))}
+      </div>
+      {results.length === 0 && <Empty>{t.nothingFound}</Empty>}
+      <p class="palette-foot">
+        {t.searchVerbs}{" "}
+        {["logs", "exec", "edit", "history"].map((verb) => (
+          <kbd>{verb}</kbd>
+        ))}
+      </p>
+    </Modal>
+  );
+}
+
+/** With a tab, only the objects that have it. */
+function useEntries(tab: TabName | undefined): readonly Entry[] {
+  const lists = searched.map(([resource]) => useObjects(resource).items);
+  const namespaces = useObjects(known.namespaces).items;
+  const kinds = listableResources();
+  return useMemo(() => {
+    const objects = searched.flatMap(([resource, icon], at) =>
+      tab && !tabsOf(resource).includes(tab)
+        ? []
+        : lists[at]!.map(({ metadata }): Entry => {
+            const note = [resource.kind, metadata.namespace].filter(Boolean).join(" · ");
+            return {
+              title: metadata.name!,
+              icon,
+              note,
+              keywords: note,
+              href: () => hrefOf({ ...placeOf(resource, metadata), tab }),
+            };
+          }),
+    );
+    if (tab) return objects;
+    const to = (place: Place) => () => hrefOf(place);
+    return [
+      ...[...menu().flat(), ...creations()].map(({ title, icon, place }) => ({
+        title,
+        icon,
+        note: "",
+        keywords: Object.values(place).join(" "),
+        href: to(place),
+      })),
+      ...objects,
+      ...namespaces.map(({ metadata: { name = "" } }): Entry => ({
+        ...{ title: name, icon: "kinds", note: t.namespace, keywords: "namespace" },
+        href: () => formatRoute({ ...route.value, place: { page: "overview" }, namespace: name, filter: "" }),
+      })),
+      ...kinds.map((each): Entry => ({
+        title: each.plural,
+        icon: "kinds",
+        note: each.group,
+        keywords: each.shortNames.join(" "),
+        href: to(listOf(each)),
+      })),
+    ];
+  }, [tab, kinds.length, namespaces, ...lists]);
+}

@@ -1,0 +1,184 @@
+/** What surrounds every page: the menu, the bar at the top, and the keys that work everywhere. */
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { known } from "../../model/resources.ts";
+import { formatRoute, isNamespace, type Place } from "../../model/routes.ts";
+import { Button, Failure, Notice, type Parent, Select } from "../components/basics.tsx";
+import { Messages, Questions } from "../components/dialogs.tsx";
+import { Icon, Logo } from "../components/icon.tsx";
+import { Preferences } from "../components/preferences.tsx";
+import { PageAt } from "../pages/page-at.tsx";
+import { discover } from "../state/discovery.ts";
+import { isInterrupted, useObjects } from "../state/lists.ts";
+import { adjust, go, hrefOf, isPast, namespace, route } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+import { signOut } from "../state/session.ts";
+import { menu } from "./destinations.ts";
+import { Palette } from "./palette.tsx";
+import { TimeBar } from "./time-bar.tsx";
+
+export function Shell({ user }: { readonly user: string }) {
+  const { place } = route.value;
+  const page = pageKey(place);
+  const [isSearching, setSearching] = useState(false);
+  const [isMenuOpen, setMenuOpen] = useState(false);
+  const [wantsTime, setWantsTime] = useState(false);
+  const hasTimeBar = wantsTime || isPast.value;
+  const closeTimeBar = () => (setWantsTime(false), adjust({ at: "" }));
+  const main = useRef<HTMLElement>(null);
+  const shownPage = useRef(page);
+  useEffect(() => void discover(), []);
+  useKeys(() => setSearching(true));
+  // As after loading a page, keyboards and screen readers go on at its beginning.
+  useLayoutEffect(() => {
+    if (shownPage.current === page) return;
+    shownPage.current = page;
+    setMenuOpen(false);
+    main.current!.scrollTop = 0;
+    main.current!.focus();
+  }, [page]);
+  return (
+    <div class={`shell ${isMenuOpen ? "with-menu" : ""}`}>
+      <header class="top">
+        <a class="skip button" href="#main" onClick={(event) => (event.preventDefault(), main.current!.focus())}>
+          {t.skipToContent}
+        </a>
+        <span class="on-phone">
+          <Button
+            look="quiet"
+            icon="menu"
+            label={t.menu}
+            isPressed={isMenuOpen}
+            onClick={() => setMenuOpen(!isMenuOpen)}
+          />
+        </span>
+        <a class="brand" href={hrefOf({ page: "overview" })}>
+          <Logo />
+          kubun
+        </a>
+        <NamespaceChoice />
+        <button type="button" class="button search" aria-keyshortcuts="Control+K" onClick={() => setSearching(true)}>
+          <Icon name="search" />
+          <span class="wordy">{t.search}</span>
+          <kbd aria-hidden="true">Ctrl K</kbd>
+        </button>
+        <Button icon="history" isPressed={hasTimeBar} onClick={hasTimeBar ? closeTimeBar : () => setWantsTime(true)}>
+          <span class="wordy">{t.lookBack}</span>
+        </Button>
+        <Button icon="create" href={hrefOf({ page: "create" })}>
+          <span class="wordy">YAML</span>
+        </Button>
+        <Button icon="deploy" look="primary" href={hrefOf({ page: "deploy" })}>
+          <span class="wordy">{t.deploy}</span>
+        </Button>
+      </header>
+      <Menu user={user} />
+      {hasTimeBar && <TimeBar onClose={closeTimeBar} />}
+      <main id="main" ref={main} tabIndex={-1}>
+        {isInterrupted.value && <Notice tone="busy">{t.interrupted}</Notice>}
+        <Guarded key={page}>
+          <PageAt place={place} />
+        </Guarded>
+      </main>
+      {isSearching && <Palette onClose={() => setSearching(false)} />}
+      <Questions />
+      <Messages />
+    </div>
+  );
+}
+
+/** The same for all tabs of an object. */
+function pageKey(place: Place | undefined): string {
+  const withoutTab = place?.page === "object" ? { ...place, tab: "summary" as const } : place;
+  return place ? formatRoute({ place: withoutTab, namespace: "", at: "", filter: "" }) : "";
+}
+
+/** An object that breaks its page leaves the menu usable. */
+function Guarded({ children }: Parent) {
+  const [error] = useErrorBoundary((thrown) => reportError(thrown));
+  return error ? <Failure error={String(error)} /> : <>{children}</>;
+}
+
+function useKeys(search: () => void): void {
+  useEffect(() => {
+    const onKeyDown = (event: KeyboardEvent) => {
+      const isTyping = (event.target as Element).closest("input, textarea, select, [contenteditable]") !== null;
+      const isSearch = event.key === "k" && (event.ctrlKey || event.metaKey);
+      if (event.defaultPrevented || !(isSearch || (event.key === "/" && !isTyping))) return;
+      event.preventDefault();
+      const filter = isSearch ? null : document.querySelector<HTMLInputElement>("[data-filter]");
+      if (filter) filter.focus();
+      else search();
+    };
+    addEventListener("keydown", onKeyDown);
+    return () => removeEventListener("keydown", onKeyDown);
+  }, []);
+}
+
+function Menu({ user }: { readonly user: string }) {
+  const { place } = route.value;
+  const section = pageKey(sectionOf(place));
+  return (
+    <nav class="menu" aria-label={t.menu}>
+      {menu().map((group) => (
+        <ul>
+          {group.map(({ title, icon, place: target }) => (
+            <li>
+              <a href={hrefOf(target)} aria-current={pageKey(target) === section ? "page" : undefined}>
+                <Icon name={icon} />
+                {title}
+              </a>
+            </li>
+          ))}
+        </ul>
+      ))}
+      <div class="menu-end">
+        <a href="/docs/" target="_blank" rel="noopener">
+          <Icon name="docs" />
+          {t.documentation}
+        </a>
+        <div class="user" title={user}>
+          <span class="hidden">{t.signedInAs} </span>
+          {user}
+        </div>
+        <div class="actions">
+          <Preferences />
+          <Button look="quiet" icon="signOut" label={t.signOut} onClick={signOut} />
+        </div>
+      </div>
+    </nav>
+  );
+}
+
+/** The entry of the menu to which a place belongs. */
+function sectionOf(place: Place | undefined): Place | undefined {
+  if (place?.page !== "object") return place;
+  return /\.(apps|batch)$/.test(place.resource) ? { page: "workloads" } : { page: "list", resource: place.resource };
+}
+
+/** A user who may not list the namespaces types a name. */
+function NamespaceChoice() {
+  const { items, error } = useObjects(known.namespaces);
+  const choose = (chosen: string) => {
+    const { place } = route.value;
+    go(formatRoute({ ...route.value, namespace: chosen, place: place?.page === "object" ? sectionOf(place) : place }));
+  };
+  if (error && items.length === 0) {
+    const onChange = ({ currentTarget }: Event) => {
+      const text = (currentTarget as HTMLInputElement).value.trim();
+      if (text === "" || isNamespace(text)) choose(text);
+    };
+    return (
+      <input
+        key={namespace.value}
+        class="namespace"
+        aria-label={t.namespace}
+        placeholder={t.namespace}
+        defaultValue={namespace.value}
+        onChange={onChange}
+      />
+    );
+  }
+  const names = new Set(["", namespace.value, ...items.map(({ metadata }) => metadata.name!)].sort());
+  const options = [...names].map((name) => [name, name || t.allNamespaces] as const);
+  return <Select label={t.namespace} value={namespace.value} options={options} onChange={choose} />;
+}

@@ -1,0 +1,85 @@
+/** The slider over the history (docs/history.md). All pages show the moment that it names. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { parseTime } from "../../../api/index.ts";
+import { known } from "../../model/resources.ts";
+import { Button, formatMoment, Select } from "../components/basics.tsx";
+import { clock, tick } from "../state/clock.ts";
+import { useObjects } from "../state/lists.ts";
+import { adjust, at, isPast } from "../state/navigation.ts";
+import { t } from "../state/preferences.ts";
+
+const hourMs = 3_600_000;
+const spans = [1, 6, 24, 7 * 24].map((hours) => hours * hourMs);
+const steps = 360;
+/** Each moment reads all lists of the page, so the slider must rest for this long. */
+const restMs = 120;
+
+export function TimeBar({ onClose }: { readonly onClose: () => void }) {
+  const chosenMs = isPast.value ? Date.parse(at.value) : undefined;
+  const [spanMs, setSpanMs] = useState(
+    () => spans.find((each) => clock.now() - each <= (chosenMs ?? Infinity)) ?? spans.at(-1)!,
+  );
+  const [draggedMs, setDraggedMs] = useState<number | undefined>(undefined);
+  // The scale stands still while the past is shown.
+  const endMs = useRef(clock.now());
+  void tick.value;
+  if (chosenMs === undefined && draggedMs === undefined) endMs.current = clock.now();
+  const foundedMs = useFoundingMs();
+  const startMs = Math.max(endMs.current - spanMs, foundedMs);
+  const stepMs = Math.max(1, (endMs.current - startMs) / steps);
+  const shownMs = draggedMs ?? chosenMs ?? endMs.current;
+  useEffect(() => {
+    if (draggedMs === undefined) return undefined;
+    return clock.after(restMs, () => {
+      adjust({ at: draggedMs >= endMs.current ? "" : new Date(draggedMs).toISOString() });
+      setDraggedMs(undefined);
+    });
+  }, [draggedMs]);
+  const onType = ({ currentTarget }: Event) => {
+    const typedMs = new Date((currentTarget as HTMLInputElement).value).getTime();
+    if (typedMs < clock.now()) adjust({ at: new Date(typedMs).toISOString() });
+  };
+  return (
+    <section class={`time-bar ${isPast.value ? "past" : ""}`} aria-label={t.lookBack}>
+      <Select
+        label={t.timeSpan}
+        value={spanMs}
+        onChange={setSpanMs}
+        options={spans.map((ms) => [ms, t.lastHours(ms / hourMs)])}
+      />
+      <input
+        type="range"
+        min={-steps}
+        max={0}
+        value={Math.round((shownMs - endMs.current) / stepMs)}
+        aria-label={t.moment}
+        aria-valuetext={formatMoment(shownMs)}
+        onInput={({ currentTarget }) => setDraggedMs(endMs.current + currentTarget.valueAsNumber * stepMs)}
+      />
+      <MomentInput ms={shownMs} onChange={onType} />
+      <Button look={isPast.value ? "primary" : undefined} onClick={onClose}>
+        {t.backToNow}
+      </Button>
+    </section>
+  );
+}
+
+/** Follows `ms`, except while the user types. */
+function MomentInput({ ms, onChange }: { readonly ms: number; readonly onChange: (event: Event) => void }) {
+  const input = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+    if (document.activeElement !== input.current) input.current!.value = local;
+  }, [ms]);
+  return <input ref={input} type="datetime-local" step={1} aria-label={t.exactTime} onChange={onChange} />;
+}
+
+/** No history is older than the first namespace. 0 if the user may not list namespaces. */
+function useFoundingMs(): number {
+  const { items } = useObjects(known.namespaces);
+  const found = useRef(0);
+  const createdMs = parseTime(items.find(({ metadata }) => metadata.name === "default")?.metadata.creationTimestamp);
+  // Timestamps are rounded down to seconds.
+  if (createdMs !== undefined) found.current = createdMs + 2_000;
+  return found.current;
+}

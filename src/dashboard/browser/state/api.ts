@@ -1,0 +1,110 @@
+/** Requests to the API server. Each carries the user's token; there are no cookies. */
+import { signal } from "@preact/signals";
+import { ApiError, tokenProtocol } from "../../../api/index.ts";
+import type { Status } from "../../../api/types/meta.v1.ts";
+import type { Patch } from "../../model/changes.ts";
+import { followServerTime } from "./clock.ts";
+
+/** A token of the cluster, or the secret of `agent dashboard`. Empty for a browser with a client certificate. */
+export const token = signal("");
+
+/** Set when the server answers 401. */
+export const isTokenRefused = signal(false);
+
+export interface RequestOptions {
+  readonly method?: string;
+  /** Sent as JSON. */
+  readonly body?: unknown;
+  readonly contentType?: string;
+  readonly accept?: string | undefined;
+  readonly signal?: AbortSignal;
+}
+
+/** Rejects with an ApiError unless the status is 2xx, and with a TypeError if there is no answer. */
+export async function request(path: string, options: RequestOptions = {}): Promise<Response> {
+  const { method = "GET", body, contentType = "application/json", accept = "application/json, */*" } = options;
+  const headers = new Headers({ accept });
+  if (token.peek() !== "") headers.set("authorization", `Bearer ${token.peek()}`);
+  if (body !== undefined) headers.set("content-type", contentType);
+  const response = await fetch(path, {
+    ...{ method, headers, body: JSON.stringify(body), signal: options.signal ?? null },
+    // Answers must not reach the disk, and a redirect must not take the token elsewhere.
+    ...{ cache: "no-store", redirect: "error" },
+  });
+  followServerTime(response.headers.get("date"));
+  if (response.ok) return response;
+  if (response.status === 401) isTokenRefused.value = true;
+  const status = (await response.json().catch(() => undefined)) as Status | undefined;
+  throw new ApiError({ metadata: {}, message: `HTTP ${response.status}`, ...status, code: response.status });
+}
+
+export async function requestJson<T>(path: string, options?: RequestOptions): Promise<T> {
+  return (await (await request(path, options)).json()) as T;
+}
+
+/** Leaves out empty values. */
+export function withQuery(path: string, query: Readonly<Record<string, string | undefined>>): string {
+  const entries = Object.entries(query).filter((entry): entry is [string, string] => Boolean(entry[1]));
+  return entries.length === 0 ? path : `${path}${path.includes("?") ? "&" : "?"}${new URLSearchParams(entries)}`;
+}
+
+const patchTypes = {
+  json: "application/json-patch+json",
+  merge: "application/merge-patch+json",
+  strategic: "application/strategic-merge-patch+json",
+  apply: "application/apply-patch+yaml",
+} as const;
+
+export interface WriteOptions {
+  readonly isDryRun?: boolean;
+}
+
+const forWriting = (path: string, { isDryRun }: WriteOptions) =>
+  withQuery(path, { fieldManager: "kubun-dashboard", fieldValidation: "Strict", dryRun: isDryRun ? "All" : "" });
+
+export function patch<T>(path: string, { type, body }: Patch, options: WriteOptions = {}): Promise<T> {
+  return requestJson(forWriting(path, options), { method: "PATCH", body, contentType: patchTypes[type] });
+}
+
+export function create<T>(path: string, body: T, options: WriteOptions = {}): Promise<T> {
+  return requestJson(forWriting(path, options), { method: "POST", body });
+}
+
+export interface SocketOptions {
+  readonly protocol?: string;
+  readonly signal: AbortSignal;
+  readonly onOpen?: (send: (message: Uint8Array<ArrayBuffer>) => void) => void;
+  readonly onMessage: (message: string | ArrayBuffer) => void;
+}
+
+/** The server has refused a WebSocket or is not there. Browsers do not tell which. */
+export class SocketError extends Error {}
+
+/**
+ * Resolves when the socket has been open and is closed, or when the signal aborts. Streams use WebSockets because a browser
+ * opens only six HTTP/1.1 connections to a server.
+ */
+export function runSocket(path: string, options: SocketOptions): Promise<void> {
+  const { protocol = "binary.k8s.io", signal: ended, onOpen, onMessage } = options;
+  if (ended.aborted) return Promise.resolve();
+  const protocols = token.peek() === "" ? [protocol] : [protocol, tokenProtocol(token.peek())];
+  const socket = new WebSocket(location.origin.replace(/^http/, "ws") + path, protocols);
+  socket.binaryType = "arraybuffer";
+  return new Promise((resolve, reject) => {
+    let hasOpened = false;
+    const end = () => {
+      ended.removeEventListener("abort", end);
+      socket.onmessage = null;
+      socket.close();
+      if (hasOpened || ended.aborted) resolve();
+      else reject(new SocketError());
+    };
+    ended.addEventListener("abort", end);
+    socket.onclose = end;
+    socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => onMessage(data);
+    socket.onopen = () => {
+      hasOpened = true;
+      onOpen?.((message) => socket.readyState === WebSocket.OPEN && socket.send(message));
+    };
+  });
+}

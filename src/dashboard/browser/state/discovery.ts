@@ -1,0 +1,42 @@
+/** The kinds that the server has. */
+import { signal } from "@preact/signals";
+import { type DiscoveredResource, discoverResources } from "../../../api/client/index.ts";
+import { type KindName, known, type Resource, resourceName, resourceOfKind } from "../../model/resources.ts";
+import type { ObjectPlace } from "../../model/routes.ts";
+import { request } from "./api.ts";
+import { placeOf } from "./navigation.ts";
+
+/** Each version of each resource, preferred versions first. Undefined until the server has answered. */
+export const discovered = signal<readonly DiscoveredResource[] | undefined>(undefined);
+
+/** Keeps what is known if the server does not answer. */
+export async function discover(): Promise<void> {
+  const raw = (path: string, init?: RequestInit) =>
+    request(path, { accept: new Headers(init?.headers).get("accept")! });
+  const discovery = await discoverResources({ raw }).catch(() => undefined);
+  discovered.value = discovery?.resources ?? discovered.peek() ?? [];
+}
+
+const resources = (): readonly Resource[] => [...Object.values(known), ...(discovered.value ?? [])];
+
+export const resourceNamed = (name: string): Resource | undefined =>
+  resources().find((each) => resourceName(each) === name);
+
+export const resourceFor = (name: KindName): Resource | undefined => resourceOfKind(resources(), name);
+
+export interface Reference extends KindName {
+  readonly namespace?: string | undefined;
+  readonly name?: string | undefined;
+}
+
+/** Undefined if the kind is unknown. */
+export function placeOfReference(reference: Reference): ObjectPlace | undefined {
+  const resource = resourceFor(reference);
+  return resource && reference.name ? placeOf(resource, reference) : undefined;
+}
+
+/** The preferred version of each resource that can be listed. */
+export function listableResources(): readonly DiscoveredResource[] {
+  const listable = (discovered.value ?? []).filter(({ verbs }) => verbs.includes("list"));
+  return [...Map.groupBy(listable, resourceName).values()].map(([preferred]) => preferred!);
+}

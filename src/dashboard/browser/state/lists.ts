@@ -1,0 +1,160 @@
+/** Hooks that read from the API server, at the time that the page shows. */
+import { computed, type Signal, signal } from "@preact/signals";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { collectionPath } from "../../../api/client/index.ts";
+import type { KubeList, KubeObject } from "../../../api/index.ts";
+import { type Cancel, sleep } from "../../../lib/base/index.ts";
+import {
+  isRefusal,
+  type ListEvent,
+  type ListSource,
+  type ListState,
+  LiveList,
+  loadingList,
+} from "../../model/live-list.ts";
+import type { Resource } from "../../model/resources.ts";
+import { requestJson, runSocket, withQuery } from "./api.ts";
+import { clock } from "./clock.ts";
+import { at, namespace as chosenNamespace } from "./navigation.ts";
+
+export interface Selection {
+  /** Default: the namespace that the user has chosen. Empty: all. */
+  readonly namespace?: string | undefined;
+  readonly labelSelector?: string;
+  readonly fieldSelector?: string;
+}
+
+export function pathOf(
+  resource: Resource,
+  { namespace = chosenNamespace.value, ...selectors }: Selection = {},
+): string {
+  return withQuery(collectionPath(resource, namespace), selectors);
+}
+
+export function useObjects<T extends KubeObject>(resource: Resource<T>, selection?: Selection): ListState<T> {
+  return useList(pathOf(resource, selection));
+}
+
+/** Components that name the same path share one list and one watch. Without a path the list is empty. */
+export function useList<T extends KubeObject>(path: string | undefined): ListState<T> {
+  const time = at.value;
+  const shared = useMemo(() => (path === undefined ? undefined : sharedList(path, time)), [path, time]);
+  useEffect(() => shared?.use(), [shared]);
+  const state = (shared?.state.value ?? emptyList) as ListState<T>;
+  // While the time slider moves, the previous moment stays until the next has arrived.
+  const shown = useRef({ path, time, state });
+  const isArriving = shown.current.path === path && shown.current.time !== time && !state.isComplete && !state.error;
+  if (!isArriving) shown.current = { path, time, state };
+  return shown.current.state;
+}
+
+const emptyList: ListState<never> = { items: [], isComplete: true };
+
+interface SharedList {
+  readonly state: Signal<ListState<KubeObject>>;
+  /** Returns the function that ends this use. */
+  use(): Cancel;
+}
+
+const lists = new Map<string, SharedList>();
+/** A list without users goes on for this long, so that the way back to a page is instant. */
+const lingerMs = 30_000;
+
+const interrupted = signal<ReadonlySet<string>>(new Set());
+/** A list on the page is out of date, because the server does not answer. */
+export const isInterrupted = computed(() => interrupted.value.size > 0);
+
+function noteInterruption(key: string, isDown: boolean): void {
+  const keys = interrupted.peek();
+  if (keys.has(key) !== isDown) interrupted.value = keys.symmetricDifference(new Set([key]));
+}
+
+function sharedList(path: string, time: string): SharedList {
+  const key = `${time} ${path}`;
+  const existing = lists.get(key);
+  if (existing) return existing;
+  const state = signal<ListState<KubeObject>>(loadingList);
+  const list = new LiveList(sourceOf(path, time), clock, (next) => {
+    state.value = next;
+    noteInterruption(key, time === "" && next.error !== undefined && !isRefusal(next.error));
+  });
+  const end = () => {
+    list.stop();
+    lists.delete(key);
+    noteInterruption(key, false);
+  };
+  let [users, cancelEnd] = [0, clock.after(lingerMs, end)];
+  const use = () => {
+    users += 1;
+    cancelEnd();
+    return () => {
+      users -= 1;
+      if (users === 0) cancelEnd = clock.after(time === "" ? lingerMs : 500, end);
+    };
+  };
+  lists.set(key, { state, use });
+  return lists.get(key)!;
+}
+
+function sourceOf(path: string, time: string): ListSource<KubeObject> {
+  const list: ListSource<KubeObject>["list"] = (query, ended) =>
+    requestJson<KubeList>(withQuery(path, { ...query, at: time }), { signal: ended });
+  return time === ""
+    ? { list, watch: (query, ended, onEvent) => watch(withQuery(path, query), ended, onEvent) }
+    : { list };
+}
+
+const decoder = new TextDecoder();
+
+export function watch(
+  path: string,
+  ended: AbortSignal,
+  onEvent: (event: ListEvent<KubeObject>) => void,
+): Promise<void> {
+  return runSocket(path, {
+    signal: ended,
+    onMessage: (message) => onEvent(JSON.parse(typeof message === "string" ? message : decoder.decode(message))),
+  });
+}
+
+export interface Loaded<T> {
+  readonly value?: T;
+  readonly error?: unknown;
+}
+
+/**
+ * Calls `load` again `periodMs` after each result, while the page is visible. A new `key` forgets the value; without a key
+ * nothing is loaded.
+ */
+export function useLoaded<T>(key: string | undefined, load: (ended: AbortSignal) => Promise<T>, periodMs?: number) {
+  const [result, setResult] = useState<Loaded<T> & { readonly key?: string }>({});
+  const latest = useRef(load);
+  latest.current = load;
+  useTask(
+    async (ended) => {
+      for (let isFirst = true; key !== undefined && !ended.aborted; isFirst = false) {
+        if (isFirst || !document.hidden) {
+          const next: Loaded<T> = await latest.current(ended).then(
+            (value) => ({ value }),
+            (error: unknown) => ({ error }),
+          );
+          if (!ended.aborted) setResult({ ...next, key });
+          if (isRefusal(next.error)) return;
+        }
+        if (periodMs === undefined) return;
+        await sleep(clock, periodMs);
+      }
+    },
+    [key],
+  );
+  return (result.key === key ? result : {}) as Loaded<T>;
+}
+
+/** An effect whose signal aborts when its inputs change or the component goes. */
+export function useTask(task: (ended: AbortSignal) => unknown, inputs: readonly unknown[]): void {
+  useEffect(() => {
+    const abort = new AbortController();
+    void task(abort.signal);
+    return () => abort.abort();
+  }, inputs);
+}

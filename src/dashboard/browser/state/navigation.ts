@@ -1,0 +1,58 @@
+/** The address of the page, as signals. */
+import { computed, signal } from "@preact/signals";
+import type { KubeObject } from "../../../api/index.ts";
+import { type Resource, resourceName } from "../../model/resources.ts";
+import { base, formatRoute, type ObjectPlace, parseRoute, type Place, type Route } from "../../model/routes.ts";
+import { clock, tick } from "./clock.ts";
+
+const current = () => parseRoute(new URL(location.href));
+
+export const route = signal(current());
+export const namespace = computed(() => route.value.namespace);
+export const at = computed(() => route.value.at);
+export const isPast = computed(() => at.value !== "");
+
+/** The moment that the page shows. A component that calls this is drawn again every second. */
+export function shownMs(): number {
+  if (isPast.value) return Date.parse(at.value);
+  void tick.value;
+  return clock.now();
+}
+
+/** The address of a place, in the namespace and at the time that are chosen now. */
+export const hrefOf = (place: Place, filter = ""): string =>
+  formatRoute({ place, namespace: namespace.value, at: at.value, filter });
+
+export const listOf = (resource: Resource): Place => ({ page: "list", resource: resourceName(resource) });
+
+export function placeOf(resource: Resource, { namespace: own, name = "" }: KubeObject["metadata"]): ObjectPlace {
+  return { page: "object", resource: resourceName(resource), namespace: resource.namespaced ? own : undefined, name };
+}
+
+export function go(href: string): void {
+  if (href !== location.pathname + location.search) history.pushState(null, "", href);
+  route.value = current();
+}
+
+let cancelWrite: (() => void) | undefined;
+
+/** Changes the address without a new entry in the browser's history. Safari allows only 100 such changes in 10 seconds. */
+export function adjust(changes: Partial<Route>): void {
+  const next = (route.value = { ...route.peek(), ...changes });
+  cancelWrite?.();
+  cancelWrite = clock.after(150, () => route.peek() === next && history.replaceState(null, "", formatRoute(next)));
+}
+
+/** Set while an editor has changes. Returns false if the user wants to stay. */
+export const mayLeave = signal<(() => boolean) | undefined>(undefined);
+
+addEventListener("popstate", () => (route.value = current()));
+addEventListener("beforeunload", (event) => mayLeave.peek() && event.preventDefault());
+
+// Links are ordinary elements, so they open in new tabs, too.
+document.addEventListener("click", (event) => {
+  const href = (event.target as Element).closest("a")?.getAttribute("href");
+  if (!href?.startsWith(base) || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey) return;
+  event.preventDefault();
+  if (mayLeave.peek()?.() !== false) go(href);
+});

@@ -1,0 +1,62 @@
+/** The problems of the cluster or of one namespace, by the rules of `agent status`. */
+import { useMemo } from "preact/hooks";
+import type { KubeList } from "../../../api/index.ts";
+import { type ClusterState, findProblems, type Problem, problemSources } from "../../../api/problems/index.ts";
+import { isRefusal } from "../../model/live-list.ts";
+import { requestJson, withQuery } from "./api.ts";
+import { useList, useLoaded } from "./lists.ts";
+import { at, shownMs } from "./navigation.ts";
+
+type SourceName = keyof ClusterState;
+
+export interface Findings {
+  readonly state: ClusterState;
+  readonly problems: readonly Problem[];
+  /** All sources have answered. */
+  readonly isComplete: boolean;
+  /** The sources that the user may not read. */
+  readonly refused: readonly SourceName[];
+  /** Of a source that has failed for another reason. */
+  readonly error: unknown;
+}
+
+const names = Object.keys(problemSources) as SourceName[];
+const withoutNamespace: readonly SourceName[] = ["nodes", "namespaces", "apiServices", "members", "certificates"];
+const periodMs = 3_000;
+
+export function useProblems(namespace: string): Findings {
+  const sources = names.map((name) => ({ name, ...useSource(name, namespace) }));
+  const values = sources.map(({ value }) => value);
+  // Lists change several times a second, and the rules read every pod.
+  const period = Math.floor(shownMs() / periodMs);
+  const found = useMemo(() => {
+    const state: ClusterState = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
+    return { state, problems: findProblems(state, { nowMs: shownMs() }) };
+  }, [period, namespace, ...values.map((value) => (at.value === "" ? value === undefined : value))]);
+  return {
+    ...found,
+    isComplete: sources.every(({ isDone }) => isDone),
+    refused: sources.filter(({ error }) => isRefusal(error)).map(({ name }) => name),
+    error: sources.find(({ name, error }) => problemSources[name].isList && error && !isRefusal(error))?.error,
+  };
+}
+
+/** Lists are watched. What cannot be watched is asked for regularly. */
+function useSource(name: SourceName, namespace: string) {
+  const { path: whole, isList, metadataOnly } = problemSources[name];
+  const path =
+    namespace === "" || withoutNamespace.includes(name) ? whole : whole.replace("/v1/", `/v1/namespaces/${namespace}/`);
+  const isWatched = isList && !metadataOnly;
+  const isPolled = !isWatched && (isList || at.value === "");
+  const list = useList(isWatched ? path : undefined);
+  const url = withQuery(path, { at: at.value });
+  const accept = metadataOnly && "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+  const load = async (signal: AbortSignal) => {
+    const answer = await requestJson<KubeList>(url, { accept, signal });
+    return isList ? answer.items : answer;
+  };
+  const { value, error } = useLoaded<unknown>(isPolled ? url : undefined, load, at.value === "" ? 15_000 : undefined);
+  if (!isWatched) return { value, error, isDone: !isPolled || value !== undefined || error !== undefined };
+  const isKnown = list.isComplete && !isRefusal(list.error);
+  return { value: isKnown ? list.items : undefined, error: list.error, isDone: isKnown || list.error !== undefined };
+}

@@ -1,0 +1,98 @@
+/** The changes that buttons make, as patches and objects. They are those of kubectl. */
+import type { PatchType } from "../../api/client/index.ts";
+import { controllerOf, isControlledBy, isMirrorPod, type KubeObject } from "../../api/index.ts";
+import type { ControllerRevision, ReplicaSet } from "../../api/types/apps.v1.ts";
+import type { CronJob, Job } from "../../api/types/batch.v1.ts";
+import type { Pod, PodTemplateSpec } from "../../api/types/core.v1.ts";
+import { sortedBy } from "./filter.ts";
+import { hasEnded } from "./summaries.ts";
+
+export interface Patch {
+  readonly type: PatchType;
+  readonly body: unknown;
+}
+
+export const specPatch = (spec: object): Patch => ({ type: "merge", body: { spec } });
+
+export function restartPatch(nowMs: number): Patch {
+  const annotations = { "kubectl.kubernetes.io/restartedAt": new Date(nowMs).toISOString() };
+  return specPatch({ template: { metadata: { annotations } } });
+}
+
+/** `images` are by the names of containers. */
+export function imagePatch(kind: string, images: Readonly<Record<string, string>>): Patch {
+  const containers = Object.entries(images).map(([name, image]) => ({ name, image: image.trim() }));
+  const spec = { template: { spec: { containers } } };
+  return { type: "strategic", body: { spec: kind === "CronJob" ? { jobTemplate: { spec } } : spec } };
+}
+
+export interface Revision {
+  readonly number: number;
+  readonly object: KubeObject;
+  readonly template: PodTemplateSpec | undefined;
+  readonly cause: string | undefined;
+  /** Makes this revision the newest. */
+  readonly rollback: Patch;
+}
+
+/** Newest first. `candidates` are ReplicaSets for a Deployment, and ControllerRevisions for other workloads. */
+export function revisionsOf(owner: KubeObject, candidates: readonly (ReplicaSet | ControllerRevision)[]) {
+  const revisions = candidates
+    .filter((each) => isControlledBy(each, owner))
+    .map((object): Revision => ({
+      ...("revision" in object ? ofControllerRevision(object) : ofReplicaSet(object)),
+      object,
+      cause: object.metadata.annotations?.["kubernetes.io/change-cause"],
+    }));
+  return sortedBy(revisions, ({ number }) => number, true);
+}
+
+function ofReplicaSet({ metadata, spec }: ReplicaSet) {
+  const { "pod-template-hash": _, ...labels } = spec?.template?.metadata?.labels ?? {};
+  const template = { ...spec?.template, metadata: { ...spec?.template?.metadata, labels } };
+  const rollback: Patch = { type: "json", body: [{ op: "replace", path: "/spec/template", value: template }] };
+  return { number: Number(metadata.annotations?.["deployment.kubernetes.io/revision"] ?? 0), template, rollback };
+}
+
+/** Its `data` is the strategic merge patch that restores it. */
+function ofControllerRevision({ revision = 0, data }: ControllerRevision) {
+  const template = (data as { spec?: { template?: PodTemplateSpec } } | undefined)?.spec?.template;
+  return { number: revision, template, rollback: { type: "strategic", body: data } satisfies Patch };
+}
+
+/** As `kubectl create job --from=cronjob/NAME`. */
+export function manualJob({ metadata, spec }: CronJob): Job {
+  const { name = "", namespace, uid = "" } = metadata;
+  const { labels, annotations } = spec?.jobTemplate.metadata ?? {};
+  return {
+    metadata: {
+      ...{ generateName: `${name.slice(0, 49)}-manual-`, namespace, labels },
+      annotations: { ...annotations, "cronjob.kubernetes.io/instantiate": "manual" },
+      ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
+    },
+    spec: spec?.jobTemplate.spec,
+  };
+}
+
+/** `evicted`: the pods that a drain removes. `lost`: those of them that no controller replaces. */
+export function drainPlan(pods: readonly Pod[]): { readonly evicted: readonly Pod[]; readonly lost: readonly Pod[] } {
+  const stays = (pod: Pod) => controllerOf(pod)?.kind === "DaemonSet" || isMirrorPod(pod) || hasEnded(pod);
+  const evicted = pods.filter((pod) => !stays(pod) && !pod.metadata.deletionTimestamp);
+  return { evicted, lost: evicted.filter((pod) => !controllerOf(pod)) };
+}
+
+/** An object without the fields that change by themselves, for editors and diffs. Its type comes first, as in a manifest. */
+export function withoutBookkeeping(object: KubeObject, status: "with status" | "without status"): KubeObject {
+  const { apiVersion, kind, metadata, status: state, ...rest } = object as KubeObject & { status?: unknown };
+  const { managedFields: _fields, resourceVersion: _version, generation: _generation, ...kept } = metadata;
+  const annotations = shownAnnotations(object);
+  if (annotations) kept.annotations = annotations;
+  else delete kept.annotations;
+  return { apiVersion, kind, metadata: kept, ...rest, ...(status === "with status" && state ? { status: state } : {}) };
+}
+
+/** Without kubectl's copy of the whole object, which can hold the values of a Secret. Undefined if no other is left. */
+export function shownAnnotations({ metadata }: KubeObject): Record<string, string> | undefined {
+  const { "kubectl.kubernetes.io/last-applied-configuration": _, ...others } = metadata.annotations ?? {};
+  return Object.keys(others).length > 0 ? others : undefined;
+}

@@ -1,0 +1,37 @@
+/** The fields of the form "Deploy an image". */
+import type { Application } from "../../api/application/index.ts";
+
+export type FormFault = "hostWithoutPort" | "variableWithoutValue" | "noName";
+
+/** `ghcr.io/acme/Web_Shop:1` → `web-shop`. Empty if no name is left. */
+export function nameOfImage(image: string): string {
+  const last = image.trim().split("@")[0]!.split("/").at(-1)!.split(":")[0]!;
+  return last
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, "-")
+    .replace(/^[^a-z]+/, "")
+    .slice(0, 50)
+    .replace(/-$/, "");
+}
+
+/** Without a host, an application with a port is reached at `NAME.localhost`, as with `agent deploy`. */
+export function applicationOf(fields: Readonly<Record<string, string>>): Application | { readonly fault: FormFault } {
+  const field = (key: string) => fields[key]?.trim() ?? "";
+  const [name, port, volume] = [field("name") || nameOfImage(field("image")), field("port"), field("volume")];
+  const host = field("host")
+    .toLowerCase()
+    .replace(/^https?:\/\/|\/$/g, "");
+  const variables = field("variables")
+    .split("\n")
+    .filter((line) => line.trim() !== "")
+    .map((line) => /^\s*([^=\s]+)=(.*)/.exec(line));
+  if (name === "") return { fault: "noName" };
+  if (host !== "" && port === "") return { fault: "hostWithoutPort" };
+  if (variables.includes(null)) return { fault: "variableWithoutValue" };
+  return {
+    ...{ name, image: field("image"), args: [], memory: undefined, replicas: Number(field("replicas") || 1) },
+    ...(port === "" ? { port: undefined, hosts: [] } : { port: Number(port), hosts: [host || `${name}.localhost`] }),
+    env: new Map(variables.map((each) => [each![1]!, each![2]!])),
+    volumes: volume === "" ? [] : [{ path: volume.replace(/\/+$/, ""), size: "1Gi" }],
+  };
+}

@@ -1,0 +1,30 @@
+/** Figures as people read them. */
+import { tryParseQuantity } from "../../api/index.ts";
+
+/** Cores or bytes. 0 for what is absent or no quantity. */
+export const amountOf = (quantity: string | number | undefined): number =>
+  Number(tryParseQuantity(quantity ?? 0)?.nanos ?? 0) / 1e9;
+
+/** `250m`, `1.5` */
+export function formatCores(cores: number): string {
+  if (cores === 0) return "0";
+  return cores >= 1 ? String(Number(cores.toFixed(2))) : `${Number((cores * 1000).toFixed(cores < 0.01 ? 1 : 0))}m`;
+}
+
+/** `512 MiB`, `1.5 GiB` */
+export function formatBytes(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
+  const figure = bytes / 1024 ** power;
+  return `${Number(figure.toFixed(figure < 100 ? 1 : 0))} ${units[power]}`;
+}
+
+export type TimeUnit = "second" | "minute" | "hour" | "day";
+
+/** The largest unit of which the duration has two. */
+export function roughDuration(ms: number): readonly [count: number, unit: TimeUnit] {
+  const seconds = Math.max(0, Math.floor(ms / 1000));
+  if (seconds < 120) return [seconds, "second"];
+  if (seconds < 2 * 3600) return [Math.floor(seconds / 60), "minute"];
+  return seconds < 2 * 86_400 ? [Math.floor(seconds / 3600), "hour"] : [Math.floor(seconds / 86_400), "day"];
+}

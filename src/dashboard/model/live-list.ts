@@ -1,0 +1,145 @@
+/**
+ * A list that follows the API server. Unlike an informer it reads page by page and shows each page at once, and it reports
+ * errors, because a person is waiting for both.
+ */
+import { ApiError, keyOf, type KubeList, type KubeObject, type WatchEventType } from "../../api/index.ts";
+import type { Status } from "../../api/types/meta.v1.ts";
+import { type Cancel, type Clock, sleep } from "../../lib/base/index.ts";
+
+export interface ListState<T> {
+  readonly items: readonly T[];
+  /** False until the last page has arrived. */
+  readonly isComplete: boolean;
+  /** Why the items are missing or out of date. */
+  readonly error?: unknown;
+}
+
+export const loadingList: ListState<never> = { items: [], isComplete: false };
+
+export interface ListEvent<T> {
+  readonly type: WatchEventType;
+  readonly object: T | Status;
+}
+
+export type Query = Readonly<Record<string, string>>;
+
+export interface ListSource<T extends KubeObject> {
+  list(query: Query, signal: AbortSignal): Promise<KubeList<T>>;
+  /** Resolves when the server ends the watch, rejects if it cannot be opened. Absent for lists of the past. */
+  watch?(query: Query, signal: AbortSignal, onEvent: (event: ListEvent<T>) => void): Promise<void>;
+}
+
+/** The first page fills a screen, and is small to be fast. */
+const firstPageSize = 100;
+const pageSize = 1_000;
+/** Changes are published at most this often, so that a busy cluster leaves time for scrolling. */
+export const publishPeriodMs = 400;
+const watchSeconds = 300;
+const retryMaxMs = 8_000;
+
+export class LiveList<T extends KubeObject> {
+  readonly #source: ListSource<T>;
+  readonly #clock: Clock;
+  readonly #publish: (state: ListState<T>) => void;
+  readonly #stopped = new AbortController();
+  #objects = new Map<string, T>();
+  /** Undefined: the list must be read. */
+  #resourceVersion: string | undefined;
+  #isComplete = false;
+  #error: unknown;
+  #cancelPause: Cancel | undefined;
+  #hasChanged = false;
+
+  constructor(source: ListSource<T>, clock: Clock, publish: (state: ListState<T>) => void) {
+    this.#source = source;
+    this.#clock = clock;
+    this.#publish = publish;
+    void this.#run();
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    this.#cancelPause?.();
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped;
+    for (let failures = 0; !signal.aborted;) {
+      try {
+        if (this.#resourceVersion === undefined) await this.#list();
+        if (this.#source.watch === undefined) return;
+        await this.#watch();
+        failures = 0;
+      } catch (error) {
+        if (signal.aborted) return;
+        // Browsers do not tell why a WebSocket was refused. The next list does.
+        this.#resourceVersion = undefined;
+        this.#error = error;
+        // The user must not go on seeing what a revoked right has shown.
+        if (isRefusal(error)) this.#objects = new Map();
+        this.#changed();
+        if (this.#source.watch === undefined) return;
+        failures += 1;
+      }
+      await sleep(this.#clock, isRefusal(this.#error) ? 60_000 : Math.min(250 * 2 ** failures, retryMaxMs));
+    }
+  }
+
+  /** The first list grows on the screen. A later one replaces the old one when it is complete. */
+  async #list(): Promise<void> {
+    const objects = new Map<string, T>();
+    if (!this.#isComplete) this.#objects = objects;
+    let query: Query = { limit: String(firstPageSize) };
+    for (;;) {
+      const { items, metadata } = await this.#source.list(query, this.#stopped.signal);
+      for (const item of items) objects.set(keyOf(item), slim(item));
+      this.#resourceVersion = metadata.resourceVersion ?? "";
+      if (!metadata.continue) break;
+      if (!this.#isComplete) this.#changed();
+      query = { limit: String(pageSize), continue: metadata.continue };
+    }
+    [this.#objects, this.#isComplete, this.#error] = [objects, true, undefined];
+    this.#changed();
+  }
+
+  async #watch(): Promise<void> {
+    const query = {
+      ...{ watch: "true", allowWatchBookmarks: "true" },
+      ...{ resourceVersion: this.#resourceVersion ?? "", timeoutSeconds: String(watchSeconds) },
+    };
+    // A connection that outlives its time is dead, as after the computer has slept.
+    const overdue = new AbortController();
+    const cancel = this.#clock.after((watchSeconds + 15) * 1000, () => overdue.abort());
+    const signal = AbortSignal.any([this.#stopped.signal, overdue.signal]);
+    await this.#source.watch!(query, signal, (event) => this.#apply(event)).finally(cancel);
+  }
+
+  #apply({ type, object }: ListEvent<T>): void {
+    if (type === "ERROR") return void (this.#resourceVersion = undefined);
+    const item = object as T;
+    this.#resourceVersion = item.metadata.resourceVersion;
+    if (type === "BOOKMARK") return;
+    if (type === "DELETED") this.#objects.delete(keyOf(item));
+    else this.#objects.set(keyOf(item), slim(item));
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.#hasChanged = this.#cancelPause !== undefined;
+    if (this.#hasChanged || this.#stopped.signal.aborted) return;
+    this.#publish({ items: [...this.#objects.values()], isComplete: this.#isComplete, error: this.#error });
+    this.#cancelPause = this.#clock.after(publishPeriodMs, () => {
+      this.#cancelPause = undefined;
+      if (this.#hasChanged) this.#changed();
+    });
+  }
+}
+
+/** The server has understood the request, and the same request would get the same answer. */
+export const isRefusal = (error: unknown): boolean => error instanceof ApiError && [400, 403, 404].includes(error.code);
+
+/** managedFields are half of a typical object, and no list shows them. */
+function slim<T extends KubeObject>(object: T): T {
+  if (object.metadata.managedFields) object.metadata.managedFields = undefined;
+  return object;
+}

@@ -1,0 +1,96 @@
+/** The logs of several containers as one list, in the order of time. */
+import type { Pod } from "../../api/types/core.v1.ts";
+
+export interface LogSource {
+  readonly id: string;
+  readonly pod: Pod;
+  readonly container: string;
+  readonly isPrevious: boolean;
+  readonly isRunning: boolean;
+  /** Changes whenever the container starts or ends. */
+  readonly state: string;
+}
+
+/** The containers that have a log: of their present or last run, or with `isPrevious` of the run before. */
+export function logSources(pods: readonly Pod[], isPrevious: boolean): readonly LogSource[] {
+  return pods.flatMap((pod) => {
+    const { initContainerStatuses = [], containerStatuses = [], ephemeralContainerStatuses = [] } = pod.status ?? {};
+    return [...initContainerStatuses, ...containerStatuses, ...ephemeralContainerStatuses]
+      .filter(({ state, lastState }) => lastState?.terminated || (!isPrevious && (state?.running || state?.terminated)))
+      .map(({ name: container, state, restartCount }) => {
+        const isRunning = state?.running !== undefined && !isPrevious;
+        return {
+          id: `${pod.metadata.uid}/${container}`,
+          pod,
+          container,
+          isPrevious,
+          isRunning,
+          state: `${restartCount} ${isRunning}`,
+        };
+      });
+  });
+}
+
+export interface LogLine {
+  /** RFC 3339 with nine digits after the second, so that the order of texts is that of times. */
+  readonly time: string;
+  /** `pod/container` */
+  readonly source: string;
+  readonly text: string;
+}
+
+export const linesMax = 20_000;
+const lineLengthMax = 8_192;
+const escapeSequences = /\x1b\[[0-?]*[ -/]*[@-~]|\r/g;
+
+/** Reads the log of one container that was requested with `timestamps=true`, over any number of connections. */
+export class LogReader {
+  readonly #source: string;
+  #rest = "";
+  #lastTime = "";
+  #knownUntil = "";
+
+  constructor(source: string) {
+    this.#source = source;
+  }
+
+  /**
+   * Call it before each connection. Returns its `sinceTime`, or "" at first. That has whole seconds only, so `read` drops
+   * the lines that come again.
+   */
+  resume(): string {
+    [this.#rest, this.#knownUntil] = ["", this.#lastTime];
+    return this.#lastTime && `${this.#lastTime.slice(0, 19)}Z`;
+  }
+
+  read(chunk: string): readonly LogLine[] {
+    const texts = (this.#rest + chunk).split("\n");
+    this.#rest = texts.pop()!.slice(0, lineLengthMax);
+    const lines: LogLine[] = [];
+    for (const whole of texts) {
+      const [stamp = "", seconds, fraction = ""] = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d+))?Z ?/.exec(whole) ?? [];
+      if (seconds) this.#lastTime = `${seconds}.${fraction.padEnd(9, "0")}Z`;
+      if (seconds && this.#lastTime <= this.#knownUntil) continue;
+      const text = whole.slice(stamp.length, lineLengthMax).replace(escapeSequences, "");
+      lines.push({ time: this.#lastTime, source: this.#source, text });
+    }
+    return lines;
+  }
+
+  /** The last line of a container that has ended, if it lacks its newline. */
+  finish(): readonly LogLine[] {
+    return this.#rest === "" ? [] : this.read("\n");
+  }
+}
+
+/** Keeps the newest `linesMax` lines. Lines of the same time keep their order. */
+export function withLines(lines: readonly LogLine[], added: readonly LogLine[]): readonly LogLine[] {
+  return [...lines, ...added].sort((a, b) => (a.time === b.time ? 0 : a.time < b.time ? -1 : 1)).slice(-linesMax);
+}
+
+/** Cuts `text` so that the pieces with an odd index are words of the filter. */
+export function highlighted(text: string, filter: string): readonly string[] {
+  const words = filter.split(/\s+/).filter((word) => word !== "" && !word.startsWith("!"));
+  if (words.length === 0) return [text];
+  return text.split(new RegExp(`(${words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|")})`, "i"));
+}

@@ -1,0 +1,56 @@
+/** YAML for the editor, by the library `yaml`, which knows where each field stands in the text. */
+import { type Document, isMap, isNode, isScalar, parseAllDocuments, stringify } from "yaml";
+import type { Path } from "./schema.ts";
+
+/** As Kubernetes, whose parser reads `yes` and `no` as booleans. Timestamps stay strings. */
+const dialect = {
+  version: "1.1",
+  customTags: (tags) =>
+    tags.filter((tag) => typeof tag === "string" || !(tag.tag.endsWith(":timestamp") || tag.format === "TIME")),
+} satisfies Parameters<typeof parseAllDocuments>[1];
+
+export const toYaml = (value: unknown): string =>
+  stringify(value, { ...dialect, lineWidth: 0, aliasDuplicateObjects: false });
+
+/** Offsets in the text. */
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface Manifest {
+  /** Undefined if there are errors. */
+  readonly value: unknown;
+  readonly errors: readonly (Span & { readonly message: string })[];
+  /** The key of a field, or the beginning of an item or of the document. */
+  readonly spanOf: (path: Path) => Span;
+}
+
+/** Leaves out empty documents. */
+export function parseManifests(text: string): readonly Manifest[] {
+  return parseAllDocuments(text, { ...dialect, prettyErrors: false })
+    .map((document): Manifest => {
+      const errors = document.errors.map(({ pos: [from, to], message }) => ({
+        from,
+        to: Math.min(to, text.length),
+        message,
+      }));
+      const spanOf = (path: Path) => spanIn(document, path);
+      try {
+        return { errors, spanOf, value: errors.length === 0 ? document.toJS() : undefined };
+      } catch (error) {
+        // An alias without its anchor, or too many aliases.
+        return { errors: [{ ...spanOf([]), message: (error as Error).message }], spanOf, value: undefined };
+      }
+    })
+    .filter(({ value }) => value !== null);
+}
+
+function spanIn(document: Document.Parsed, path: Path): Span {
+  const parent = document.getIn(path.slice(0, -1), true);
+  const pair = isMap(parent) ? parent.items.find(({ key }) => isScalar(key) && key.value === path.at(-1)) : undefined;
+  const found = pair?.key ?? document.getIn(path, true);
+  const node = isMap(found) ? (found.items[0]?.key ?? found) : found;
+  const [from, to] = (isNode(node) ? node.range : undefined) ?? [document.range[0], document.range[0]];
+  return { from, to };
+}

@@ -1,0 +1,158 @@
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "../../api/client/index.ts";
+import { problemTexts } from "../../api/problems/index.ts";
+import type { Deployment } from "../../api/types/apps.v1.ts";
+import type { Pod } from "../../api/types/core.v1.ts";
+import { languages, preferredLanguage } from "../languages/index.ts";
+import { drainPlan } from "./changes.ts";
+import { applicationOf, nameOfImage } from "./deploy-form.ts";
+import { matcherOf, sortedBy } from "./filter.ts";
+import { formatBytes, formatCores } from "./format.ts";
+import { highlighted, linesMax, LogReader, withLines } from "./log-lines.ts";
+import { known } from "./resources.ts";
+import { formatRoute, parseRoute } from "./routes.ts";
+import { bestMatches, parseCommand } from "./search.ts";
+import { workloadSummary } from "./summaries.ts";
+import { sumOfSeries } from "./usage.ts";
+
+test("the known resources are those of the API", () => {
+  for (const resource of Object.values(known))
+    expect(Object.values<object>(resourceReferences)).toContainEqual(resource);
+});
+
+describe("routes", () => {
+  const parse = (address: string) => parseRoute(new URL(address, "https://host"));
+
+  test.each([
+    "/ui/",
+    "/ui/network?namespace=shop&filter=a+b",
+    "/ui/objects/clusterroles.rbac.authorization.k8s.io/system%3Anode",
+    "/ui/objects/pods/shop/web?tab=logs&at=2026-01-01T03%3A12%3A00.000Z",
+  ])("%s is read and written alike", (address) => expect(formatRoute(parse(address))).toBe(address));
+
+  test("a crafted link cannot change the path of a request", () => {
+    expect(parse("/ui/?namespace=../../secrets&at=x")).toMatchObject({ namespace: "", at: "" });
+    for (const path of ["pods/..%2Fx/web", "pods/shop/%E0", "pods/a/b/c"])
+      expect(parse(`/ui/objects/${path}`).place).toBeUndefined();
+  });
+});
+
+describe("logs", () => {
+  test("lines may arrive in pieces, and come only once after a new connection", () => {
+    const reader = new LogReader("web/app");
+    const texts = (chunk: string) => reader.read(chunk).map(({ text }) => text);
+    expect([
+      reader.resume(),
+      texts("2026-01-01T00:00:01.5Z \x1b[31mone\x1b[0m\n2026-01-01T00:00:01.75Z tw"),
+      texts("o\n"),
+    ]).toEqual(["", ["one"], ["two"]]);
+    expect(reader.resume()).toBe("2026-01-01T00:00:01Z");
+    expect(
+      texts(
+        "2026-01-01T00:00:01.5Z one\n2026-01-01T00:00:01.75Z two\n2026-01-01T00:00:01.8Z three\n2026-01-01T00:00:02Z end",
+      ),
+    ).toEqual(["three"]);
+    expect(reader.finish().map(({ text }) => text)).toEqual(["end"]);
+  });
+
+  test("lines are merged by time, and the oldest are dropped", () => {
+    const line = (time: string) => ({ time, source: "", text: "" });
+    const merged = withLines(Array(linesMax - 1).fill(line("2")), [line("3"), line("1")]);
+    expect([merged.length, merged[0]!.time, merged.at(-1)!.time]).toEqual([linesMax, "2", "3"]);
+  });
+
+  test("a filter is no regular expression", () =>
+    expect(highlighted("GET /a(b).", "A( !get")).toEqual(["GET /", "a(", "b)."]));
+});
+
+test("filters need all words and none of the excluded", () => {
+  expect(["web running", "web pending", "db pending"].filter(matcherOf(" WEB !running !"))).toEqual(["web pending"]);
+});
+
+test("rows without a value come last in both directions", () => {
+  const rows = [{ n: 2 }, {}, { n: 10 }] as { n?: number }[];
+  expect([false, true].map((down) => sortedBy(rows, ({ n }) => n, down).map(({ n }) => n))).toEqual([
+    [2, 10, undefined],
+    [10, 2, undefined],
+  ]);
+});
+
+test("the search puts equal names first, and knows verbs", () => {
+  const all = ["my-web", "web-1", "web", "db"].map((title) => ({ title, keywords: "Pod" }));
+  expect(bestMatches(all, "pod web", 9).map(({ title }) => title)).toEqual(["web", "web-1", "my-web"]);
+  expect(["logs web", "logs", "constructor x"].map(parseCommand)).toEqual([
+    { tab: "logs", query: "web" },
+    { query: "logs" },
+    { query: "constructor x" },
+  ]);
+});
+
+test.each([
+  [{ replicas: 2, updatedReplicas: 2, readyReplicas: 2 }, "ready"],
+  [{ replicas: 2, updatedReplicas: 2, readyReplicas: 1 }, "degraded"],
+  [{ replicas: 3, updatedReplicas: 1, readyReplicas: 2 }, "updating"],
+  [{ replicas: 2, updatedReplicas: 2 }, "unavailable"],
+  [{ readyReplicas: 2, conditions: [{ reason: "ProgressDeadlineExceeded" }] }, "stuck"],
+] as const)("a Deployment with the status %j is %s", (status, state) => {
+  expect(
+    workloadSummary("Deployment", { metadata: {}, spec: { replicas: 2 }, status } as unknown as Deployment).state,
+  ).toBe(state);
+});
+
+test("a drain leaves the pods of DaemonSets, and warns of those without a controller", () => {
+  const pod = (name: string, kind?: string) =>
+    ({ metadata: { name, ownerReferences: kind ? [{ kind, controller: true }] : [] } }) as Pod;
+  const [daemon, replica, single] = [pod("a", "DaemonSet"), pod("b", "ReplicaSet"), pod("c")];
+  expect(drainPlan([daemon, replica, single])).toEqual({ evicted: [replica, single], lost: [single] });
+});
+
+test("series that are measured at different seconds add up without dents", () => {
+  const series = (offsetMs: number, minutes: readonly number[]) =>
+    minutes.map((minute) => [minute * 60_000 + offsetMs, 1, 10] as const);
+  expect(sumOfSeries([series(0, [0, 1, 2, 3, 4]), series(20_000, [0, 1])]).map(([, cores]) => cores)).toEqual([
+    2, 2, 2, 1, 1,
+  ]);
+});
+
+test("amounts are short", () => {
+  expect([...[0, 0.0012, 0.25, 1.5].map(formatCores), ...[0, 1536, 2 ** 29].map(formatBytes)]).toEqual([
+    "0",
+    "1.2m",
+    "250m",
+    "1.5",
+    "0 B",
+    "1.5 KiB",
+    "512 MiB",
+  ]);
+});
+
+test("the form derives name and host, and names what is missing", () => {
+  expect(["localhost:5000/acme/Web_Shop:1", "nginx@sha256:00", "9:1"].map(nameOfImage)).toEqual([
+    "web-shop",
+    "nginx",
+    "",
+  ]);
+  expect(applicationOf({ image: "shop:1", port: "80", variables: "A=b=c\n" })).toMatchObject({
+    name: "shop",
+    hosts: ["shop.localhost"],
+    env: new Map([["A", "b=c"]]),
+  });
+  expect(applicationOf({ image: "shop", host: "a.test" })).toEqual({ fault: "hostWithoutPort" });
+  expect(applicationOf({ image: "shop", variables: "A" })).toEqual({ fault: "variableWithoutValue" });
+});
+
+describe("languages", () => {
+  test("the first known language of the browser is chosen", () => {
+    expect([["", "de", "ko-KR", "en"], ["constructor"]].map(preferredLanguage)).toEqual(["ko", "en"]);
+  });
+
+  test.each(Object.values(languages))("the problems in $name use only placeholders that exist", async ({ load }) => {
+    const placeholders = (text: object): readonly string[] => JSON.stringify(text).match(/\{\w+\}/g) ?? [];
+    const translated = (await load()).problemTexts;
+    for (const [code, text] of Object.entries(problemTexts)) {
+      expect(placeholders(text)).toEqual(
+        expect.arrayContaining([...placeholders(translated[code as keyof typeof problemTexts])]),
+      );
+    }
+  });
+});

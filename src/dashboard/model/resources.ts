@@ -1,0 +1,59 @@
+/** The resources that pages name in their code. All others are known from discovery. */
+import type { ResourceReference } from "../../api/client/index.ts";
+import { groupVersion, type KubeObject } from "../../api/index.ts";
+import type { ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet } from "../../api/types/apps.v1.ts";
+import type { CronJob, Job } from "../../api/types/batch.v1.ts";
+import type {
+  ConfigMap,
+  Event,
+  Namespace,
+  Node,
+  PersistentVolumeClaim,
+  Pod,
+  Service,
+} from "../../api/types/core.v1.ts";
+import type { Ingress, NetworkPolicy } from "../../api/types/networking.v1.ts";
+
+export type Resource<T extends KubeObject = KubeObject> = ResourceReference<T>;
+
+function v1<T extends KubeObject>(group: string, kind: string, plural: string, namespaced = true): Resource<T> {
+  return { group, version: "v1", kind, plural, namespaced };
+}
+
+/** `resourceReferences` has the same, but would bring the definitions of all kinds into the first download. */
+export const known = {
+  pods: v1<Pod>("", "Pod", "pods"),
+  nodes: v1<Node>("", "Node", "nodes", false),
+  namespaces: v1<Namespace>("", "Namespace", "namespaces", false),
+  events: v1<Event>("", "Event", "events"),
+  services: v1<Service>("", "Service", "services"),
+  configMaps: v1<ConfigMap>("", "ConfigMap", "configmaps"),
+  secrets: v1("", "Secret", "secrets"),
+  persistentVolumeClaims: v1<PersistentVolumeClaim>("", "PersistentVolumeClaim", "persistentvolumeclaims"),
+  deployments: v1<Deployment>("apps", "Deployment", "deployments"),
+  statefulSets: v1<StatefulSet>("apps", "StatefulSet", "statefulsets"),
+  daemonSets: v1<DaemonSet>("apps", "DaemonSet", "daemonsets"),
+  replicaSets: v1<ReplicaSet>("apps", "ReplicaSet", "replicasets"),
+  controllerRevisions: v1<ControllerRevision>("apps", "ControllerRevision", "controllerrevisions"),
+  jobs: v1<Job>("batch", "Job", "jobs"),
+  cronJobs: v1<CronJob>("batch", "CronJob", "cronjobs"),
+  ingresses: v1<Ingress>("networking.k8s.io", "Ingress", "ingresses"),
+  networkPolicies: v1<NetworkPolicy>("networking.k8s.io", "NetworkPolicy", "networkpolicies"),
+} as const;
+
+/** As kubectl names it: `pods`, `deployments.apps`. */
+export const resourceName = ({ plural, group }: Resource): string => (group === "" ? plural : `${plural}.${group}`);
+
+export interface KindName {
+  readonly kind?: string | undefined;
+  /** Absent: the first resource of this kind. */
+  readonly apiVersion?: string | undefined;
+}
+
+/** Prefers the version that is named, and otherwise takes the first version of the group. */
+export function resourceOfKind(resources: readonly Resource[], { kind, apiVersion }: KindName): Resource | undefined {
+  const ofKind = resources.filter((each) => each.kind === kind);
+  if (!apiVersion) return ofKind[0];
+  const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
+  return ofKind.find((each) => groupVersion(each) === apiVersion) ?? ofKind.find((each) => each.group === group);
+}

@@ -1,0 +1,133 @@
+/** What the OpenAPI schema of a kind allows: for completion, help and marks in the editor. The server has the last word. */
+import { isJsonObject } from "../../lib/base/index.ts";
+
+export interface Schema {
+  readonly $ref?: string;
+  readonly allOf?: readonly Schema[];
+  readonly type?: string;
+  readonly description?: string;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: Schema | boolean;
+  readonly items?: Schema;
+  readonly required?: readonly string[];
+  readonly enum?: readonly unknown[];
+  readonly "x-kubernetes-preserve-unknown-fields"?: boolean;
+  readonly "x-kubernetes-embedded-resource"?: boolean;
+  readonly "x-kubernetes-group-version-kind"?: readonly { readonly kind: string }[];
+}
+
+/** `components.schemas` of `/openapi/v3/apis/GROUP/VERSION`. */
+export type Schemas = Readonly<Record<string, Schema>>;
+
+/** Names of fields, and indexes of lists. */
+export type Path = readonly (string | number)[];
+
+export type Fault = { readonly path: Path } & (
+  | { readonly type: "unknownField" }
+  | { readonly type: "missingField"; readonly field: string }
+  | { readonly type: "wrongType"; readonly expected: string }
+  | { readonly type: "wrongValue"; readonly allowed: readonly unknown[] }
+);
+
+export class KindSchema {
+  readonly #schemas: Schemas;
+  readonly #root: Schema | undefined;
+
+  constructor(schemas: Schemas, kind: string) {
+    this.#schemas = schemas;
+    this.#root = Object.values(schemas).find((each) =>
+      each["x-kubernetes-group-version-kind"]?.some((named) => named.kind === kind),
+    );
+  }
+
+  /** Undefined if the schema says nothing about the path. */
+  at(path: Path): Schema | undefined {
+    return path.reduce((schema, step) => schema && this.#child(schema, step), this.#root);
+  }
+
+  faults(object: unknown): readonly Fault[] {
+    return this.#root ? [...this.#check(object, this.#root, [])] : [];
+  }
+
+  #child({ items, properties = {}, additionalProperties }: Schema, step: string | number): Schema | undefined {
+    const child =
+      typeof step === "number" ? items : Object.hasOwn(properties, step) ? properties[step] : additionalProperties;
+    if (typeof child !== "object") return undefined;
+    const name = (child.$ref ?? child.allOf?.[0]?.$ref)?.split("/").at(-1);
+    return name === undefined ? child : { ...this.#schemas[name], ...child };
+  }
+
+  *#check(value: unknown, schema: Schema, path: Path): Iterable<Fault> {
+    if (value === null || value === undefined) return;
+    if (schema.type && !hasType(value, schema.type)) return yield { type: "wrongType", path, expected: schema.type };
+    if (schema.enum && typeof value !== "object" && !schema.enum.includes(value)) {
+      return yield { type: "wrongValue", path, allowed: schema.enum };
+    }
+    if (isJsonObject(value)) {
+      for (const field of schema.required ?? []) if (!(field in value)) yield { type: "missingField", path, field };
+    }
+    const isOpen = schema["x-kubernetes-preserve-unknown-fields"] || schema["x-kubernetes-embedded-resource"];
+    const isClosed = schema.properties && !schema.additionalProperties && !isOpen;
+    for (const [step, item] of Array.isArray(value)
+      ? value.entries()
+      : isJsonObject(value)
+        ? Object.entries(value)
+        : []) {
+      const child = this.#child(schema, step);
+      if (child) yield* this.#check(item, child, [...path, step]);
+      else if (isClosed) yield { type: "unknownField", path: [...path, step] };
+    }
+  }
+}
+
+function hasType(value: unknown, type: string): boolean {
+  if (type === "integer") return Number.isInteger(value);
+  if (type === "array") return Array.isArray(value);
+  return type === "object" ? isJsonObject(value) : typeof value === type;
+}
+
+export interface Cursor {
+  /** Of the mapping that the cursor is in. All indexes are 0. */
+  readonly path: Path;
+  /** Set if the cursor is in the value of this field. */
+  readonly field?: string;
+  /** What is typed so far. */
+  readonly word: string;
+}
+
+/** `before` is the text up to the cursor. Only indentation counts, because YAML that is being typed rarely parses. */
+export function cursorAt(before: string): Cursor | undefined {
+  const lines = before
+    .split(/^---.*\n/m)
+    .at(-1)!
+    .split("\n");
+  const [, lead, field, word = ""] = /^([ -]*)(?:([\w./-]+): +)?([\w./-]*)$/.exec(lines.pop()!) ?? [];
+  if (lead === undefined) return undefined;
+  const path: (string | number)[] = [];
+  // Keys further left than this column are parents. The dashes of a list may stand in the column of its key.
+  let column = lead.length;
+  const enterLists = (dashes: string) => {
+    for (let at = Math.min(dashes.length, column) - 1; at >= 0; at--) {
+      if (dashes[at] !== "-" || at + 1 >= column) continue;
+      path.unshift(0);
+      column = at + 1;
+    }
+  };
+  enterLists(lead);
+  for (const line of lines.reverse()) {
+    const [, dashes = "", key] = /^((?: |- )*)(?:([\w./-]+):(?: |$))?/.exec(line)!;
+    if (key !== undefined && dashes.length < column) {
+      path.unshift(key);
+      column = dashes.length;
+    }
+    enterLists(dashes);
+  }
+  return { path, word, ...(field === undefined ? {} : { field }) };
+}
+
+/** The `apiVersion` and `kind` of the document around `offset`. */
+export function typeAt(text: string, offset: number): { readonly apiVersion?: string; readonly kind?: string } {
+  const document = text.slice(0, offset).split(/^---/m).at(-1)! + text.slice(offset).split(/^---/m)[0]!;
+  const valueOf = (field: string) => new RegExp(`^${field}: +["']?([\\w./-]+)`, "m").exec(document)?.[1];
+  return { apiVersion: valueOf("apiVersion"), kind: valueOf("kind") };
+}

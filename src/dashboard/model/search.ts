@@ -1,0 +1,40 @@
+/** The order of results in the search palette. */
+import { matcherOf, sortedBy } from "./filter.ts";
+import type { TabName } from "./routes.ts";
+
+export interface Searchable {
+  readonly title: string;
+  /** Further words by which it is found, such as kind and namespace. */
+  readonly keywords: string;
+}
+
+/** Equal titles first, then titles that begin with a word, that contain it, and the rest. Otherwise as given. */
+export function bestMatches<T extends Searchable>(all: readonly T[], query: string, count: number): readonly T[] {
+  const matches = matcherOf(query);
+  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const rank = ({ title }: T) => {
+    const lower = title.toLowerCase();
+    return Math.min(
+      3,
+      ...words.map((word) => (lower === word ? 0 : lower.startsWith(word) ? 1 : lower.includes(word) ? 2 : 3)),
+    );
+  };
+  return sortedBy(
+    all.filter(({ title, keywords }) => matches(`${title} ${keywords}`.toLowerCase())),
+    rank,
+  ).slice(0, count);
+}
+
+const verbs = new Map<string, TabName>([
+  ["logs", "logs"],
+  ["exec", "terminal"],
+  ["edit", "yaml"],
+  ["history", "history"],
+]);
+
+/** `logs web` asks for the tab with the logs of what `web` finds. The verbs are those of the command line. */
+export function parseCommand(text: string): { readonly query: string; readonly tab?: TabName } {
+  const [, verb = "", query = ""] = /^\s*(\w+)\s+(.*)$/.exec(text) ?? [];
+  const tab = verbs.get(verb.toLowerCase());
+  return tab ? { tab, query } : { query: text };
+}

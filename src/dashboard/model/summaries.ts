@@ -1,0 +1,126 @@
+/** What a row or a heading says about an object. */
+import { controllerOf, isConditionTrue, type KubeObject, labelPairs, parseTime, podSummary } from "../../api/index.ts";
+import type { DaemonSet, Deployment, StatefulSet } from "../../api/types/apps.v1.ts";
+import type { CronJob, Job } from "../../api/types/batch.v1.ts";
+import type { Event, Node, Pod, PodTemplateSpec } from "../../api/types/core.v1.ts";
+import { perObject } from "./filter.ts";
+
+/** The colour of a state. `busy`: on its way. `idle`: not meant to run. */
+export type Tone = "good" | "busy" | "bad" | "idle";
+
+export const podState = perObject((pod: Pod) => {
+  const summary = podSummary(pod);
+  const tone = podTone(summary.status, isConditionTrue(pod.status?.conditions, "Ready"));
+  return { ...summary, tone, text: searchText(pod, summary.status, pod.spec?.nodeName, pod.status?.podIP) };
+});
+
+function podTone(status: string, isReady: boolean): Tone {
+  if (status === "Running") return isReady ? "good" : "busy";
+  if (status === "Completed" || status === "Succeeded") return "idle";
+  const isOnItsWay = /^(Pending|ContainerCreating|PodInitializing|Terminating|SchedulingGated|NotReady|Init:\d.*)$/;
+  return isOnItsWay.test(status) ? "busy" : "bad";
+}
+
+/** What filters search in. */
+export function searchText({ metadata }: KubeObject, ...more: readonly unknown[]): string {
+  return [metadata.name, metadata.namespace, ...more, ...labelPairs(metadata.labels)].join(" ").toLowerCase();
+}
+
+export type NodeState = "ready" | "cordoned" | "notReady";
+
+export function nodeState({ spec, status }: Node): { readonly state: NodeState; readonly tone: Tone } {
+  if (!isConditionTrue(status?.conditions, "Ready")) return { state: "notReady", tone: "bad" };
+  return spec?.unschedulable ? { state: "cordoned", tone: "busy" } : { state: "ready", tone: "good" };
+}
+
+export type Workload = Deployment | StatefulSet | DaemonSet | Job | CronJob;
+
+const workloadTones = {
+  ...{ ready: "good", updating: "busy", degraded: "busy", unavailable: "bad", stuck: "bad", paused: "idle" },
+  ...{ stopped: "idle", running: "busy", complete: "idle", failed: "bad", scheduled: "good" },
+} as const satisfies Record<string, Tone>;
+
+export type WorkloadState = keyof typeof workloadTones;
+
+export interface WorkloadSummary {
+  readonly state: WorkloadState;
+  readonly tone: Tone;
+  /** Ready and desired pods; for a Job, those that have succeeded and must succeed. Absent for a CronJob. */
+  readonly pods?: readonly [have: number, want: number];
+}
+
+export function workloadSummary(kind: string, workload: Workload): WorkloadSummary {
+  const { state, pods } =
+    kind === "CronJob"
+      ? ofCronJob(workload as CronJob)
+      : kind === "Job"
+        ? ofJob(workload as Job)
+        : ofServer(kind, workload);
+  return { state, tone: workloadTones[state], ...(pods ? { pods } : {}) };
+}
+
+type Progress = Omit<WorkloadSummary, "tone">;
+
+function ofCronJob({ spec, status }: CronJob): Progress {
+  return { state: spec?.suspend ? "paused" : status?.active?.length ? "running" : "scheduled" };
+}
+
+function ofJob({ spec, status }: Job): Progress {
+  const pods = [status?.succeeded ?? 0, spec?.completions ?? 1] as const;
+  if (isConditionTrue(status?.conditions, "Failed")) return { state: "failed", pods };
+  if (isConditionTrue(status?.conditions, "Complete")) return { state: "complete", pods };
+  return { state: spec?.suspend ? "paused" : "running", pods };
+}
+
+function ofServer(kind: string, workload: Workload): Progress {
+  const { metadata, spec, status = {} } = workload as Deployment;
+  const daemons = (workload as DaemonSet).status;
+  const [want = 0, ready = 0, updated = 0, all = 0] =
+    kind === "DaemonSet"
+      ? [
+          daemons?.desiredNumberScheduled,
+          daemons?.numberReady,
+          daemons?.updatedNumberScheduled,
+          daemons?.currentNumberScheduled,
+        ]
+      : [
+          spec?.replicas ?? 1,
+          status.readyReplicas,
+          kind === "ReplicaSet" ? status.replicas : status.updatedReplicas,
+          status.replicas,
+        ];
+  const pods = [ready, want] as const;
+  if (spec?.paused) return { state: "paused", pods };
+  if (want === 0) return { state: "stopped", pods };
+  if (status.conditions?.some(({ reason }) => reason === "ProgressDeadlineExceeded")) return { state: "stuck", pods };
+  if (ready === 0) return { state: "unavailable", pods };
+  if (updated < all || (status.observedGeneration ?? 0) < (metadata.generation ?? 0))
+    return { state: "updating", pods };
+  return { state: ready < want ? "degraded" : "ready", pods };
+}
+
+export function templateOf(workload: Workload): PodTemplateSpec | undefined {
+  return (workload as CronJob).spec?.jobTemplate?.spec?.template ?? (workload as Deployment).spec?.template;
+}
+
+export const imagesOf = (template: PodTemplateSpec | undefined): readonly string[] =>
+  template?.spec?.containers.map(({ image }) => image ?? "") ?? [];
+
+/** The Deployment or other workload of a pod, or the pod itself. A ReplicaSet's name is its Deployment's plus a hash. */
+export function workloadOfPod(pod: Pod): { readonly kind: string; readonly name: string } {
+  const owner = controllerOf(pod);
+  const suffix = `-${pod.metadata.labels?.["pod-template-hash"]}`;
+  if (owner?.kind === "ReplicaSet" && owner.name.endsWith(suffix)) {
+    return { kind: "Deployment", name: owner.name.slice(0, -suffix.length) };
+  }
+  return owner && owner.kind !== "Node"
+    ? { kind: owner.kind, name: owner.name }
+    : { kind: "Pod", name: pod.metadata.name! };
+}
+
+export const hasEnded = ({ status }: Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
+
+export const lastSeenMs = perObject(
+  ({ series, lastTimestamp, eventTime, metadata }: Event): number =>
+    parseTime(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp) ?? 0,
+);

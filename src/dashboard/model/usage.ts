@@ -1,0 +1,87 @@
+/** CPU and memory: what is used now, what was used, and what is requested. */
+import { aggregateRequests, keyOf, parseTime } from "../../api/index.ts";
+import type { Node, Pod } from "../../api/types/core.v1.ts";
+import type { NodeMetrics, PodMetrics } from "../../api/types/metrics.v1beta1.ts";
+import { amountOf } from "./format.ts";
+
+export interface Amounts {
+  readonly cores: number;
+  readonly bytes: number;
+}
+
+/** As kubelets answer at `/stats/history`. */
+export type Point = readonly [timeMs: number, cores: number, bytes: number];
+
+export function sumOf(all: Iterable<Amounts | undefined>): Amounts {
+  let [cores, bytes] = [0, 0];
+  for (const each of all) [cores, bytes] = [cores + (each?.cores ?? 0), bytes + (each?.bytes ?? 0)];
+  return { cores, bytes };
+}
+
+export function amountsOf(list: Readonly<Record<string, string | number>> | undefined): Amounts {
+  return { cores: amountOf(list?.["cpu"]), bytes: amountOf(list?.["memory"]) };
+}
+
+export const allocatableOf = (node: Node): Amounts => amountsOf(node.status?.allocatable);
+
+export function requestsOf(pod: Pod): Amounts {
+  const requests = aggregateRequests(pod.spec!);
+  const amount = (name: string) => Number(requests.get(name)?.nanos ?? 0) / 1e9;
+  return { cores: amount("cpu"), bytes: amount("memory") };
+}
+
+export interface Measurement extends Amounts {
+  readonly timeMs: number;
+}
+
+/** By `namespace/name`, or by the name of a node. */
+export function measurementsOf(items: readonly (NodeMetrics | PodMetrics)[]): ReadonlyMap<string, Measurement> {
+  return new Map(
+    items.map((each) => {
+      const parts = "containers" in each ? each.containers : [each];
+      return [
+        keyOf(each),
+        { ...sumOf(parts.map(({ usage }) => amountsOf(usage))), timeMs: parseTime(each.timestamp) ?? 0 },
+      ];
+    }),
+  );
+}
+
+const minuteMs = 60_000;
+
+/**
+ * Adds series that have one point a minute, each at its own second. A series counts with its latest point, for at most
+ * 90 seconds, and with its first one for the minute before, so that it makes no dents.
+ */
+export function sumOfSeries(all: readonly (readonly Point[])[]): readonly Point[] {
+  const series = all.filter((points) => points.length > 0);
+  if (series.length <= 1) return series[0] ?? [];
+  const [firstMs, lastMs] = [
+    Math.min(...series.map((each) => each[0]![0])),
+    Math.max(...series.map((each) => each.at(-1)![0])),
+  ];
+  const next = series.map(() => 0);
+  const sums: Point[] = [];
+  for (
+    let timeMs = lastMs - Math.floor((lastMs - firstMs) / minuteMs) * minuteMs;
+    timeMs <= lastMs;
+    timeMs += minuteMs
+  ) {
+    const current = series.flatMap((points, at) => {
+      while ((points[next[at]!]?.[0] ?? Infinity) <= timeMs) next[at]! += 1;
+      const point = points[Math.max(0, next[at]! - 1)]!;
+      return point[0] - timeMs < minuteMs && timeMs - point[0] <= 1.5 * minuteMs
+        ? [{ cores: point[1], bytes: point[2] }]
+        : [];
+    });
+    const { cores, bytes } = sumOf(current);
+    if (current.length > 0) sums.push([timeMs, cores, bytes]);
+  }
+  return sums;
+}
+
+/** The history, continued by the points that the page has measured itself. */
+export function continued(history: readonly Point[], own: readonly Point[]): readonly Point[] {
+  const firstOwnMs = own[0]?.[0] ?? Infinity;
+  return [...history.filter(([timeMs]) => timeMs < firstOwnMs), ...own];
+}

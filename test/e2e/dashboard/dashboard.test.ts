@@ -1,0 +1,267 @@
+/** The dashboard of the compiled binary, in Chromium. */
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
+import {
+  accessibilityViolations,
+  type Browser,
+  findChromium,
+  launchBrowser,
+  type Page,
+} from "../../support/browser.ts";
+import { eventually } from "../../support/eventually.ts";
+import { type Cluster, obstacle } from "../harness.ts";
+import { type DashboardCommand, goTo, serverOrigin, startCommand, startShop, type Visit, visit } from "./sample.ts";
+import { Person, tasks } from "./tasks.ts";
+
+const chromium = obstacle ? undefined : await findChromium();
+
+describe.skipIf(!chromium)("the dashboard", () => {
+  let cluster: Cluster;
+  let browser: Browser;
+  let command: DashboardCommand;
+  let admin: Visit;
+  let page: Page;
+  let person: Person;
+
+  beforeAll(async () => {
+    cluster = await startShop();
+    [browser, command] = await Promise.all([launchBrowser(chromium!), startCommand(cluster.kubeconfig)]);
+    admin = await visit(browser, command.link);
+    page = admin.page;
+    person = new Person(page, cluster);
+  }, 180_000);
+
+  afterEach(() => expect(admin.faults.splice(0)).toEqual([]));
+
+  afterAll(async () => {
+    await browser?.close();
+    await command?.[Symbol.asyncDispose]();
+    await cluster?.[Symbol.asyncDispose]();
+  }, 120_000);
+
+  /** Each page, and a text that it shows when it is complete. */
+  const pages: Readonly<Record<string, string | RegExp>> = {
+    "": "Recent warnings",
+    workloads: "CronJob",
+    "objects/pods": "database-0",
+    "objects/events": "Started",
+    "objects/nodes": "m1",
+    "objects/services": "ClusterIP",
+    network: "Choose a cell",
+    members: "Leader",
+    kinds: "APIService",
+    deploy: "Host name",
+    "create?filter=configmaps": "ConfigMap",
+    "objects/nodes/m1": "database-0",
+    "objects/pods/shop/report": /^Insufficient memory/,
+    "objects/deployments.apps/shop/web": "Roll-outs",
+    "objects/deployments.apps/shop/web?tab=logs": "GET /cart",
+    "objects/deployments.apps/shop/web?tab=terminal": "/ #",
+    "objects/deployments.apps/shop/web?tab=yaml": "apps/v1",
+    "objects/deployments.apps/shop/web?tab=history": "First known version",
+    "objects/cronjobs.batch/shop/backup": "0 3 29 2 *",
+    "objects/ingresses.networking.k8s.io/shop/shop": "web:80",
+    "objects/services/shop/web": "web.shop.svc",
+    "objects/configmaps/shop/settings": "<img src=x onerror=alert(1)>",
+    "objects/nonsense": "This cluster does not serve nonsense.",
+  };
+
+  // Light and dark take turns, and each component is on several pages.
+  test.each(Object.entries(pages).map(([path, text], at) => [path, at % 2 === 0 ? "light" : "dark", text] as const))(
+    "/ui/%s in %s colours passes axe, and fits a phone",
+    async (path, colorScheme, text) => {
+      await page.emulateMedia({ colorScheme });
+      await goTo(page, path);
+      await person.sees(text);
+      expect(await accessibilityViolations(page)).toEqual([]);
+      await page.setViewportSize({ width: 360, height: 700 });
+      const overflow = `[document.documentElement, document.querySelector("main")].every((each) => each.scrollWidth <= each.clientWidth)`;
+      await eventually("a page without overflow", () => page.evaluate<boolean>(overflow)).finally(() =>
+        page.setViewportSize({ width: 1280, height: 800 }),
+      );
+    },
+  );
+
+  test.each(Object.keys(tasks))(
+    "a person can %s, with the clicks that the documentation names",
+    async (name) => {
+      await person.begin();
+      await tasks[name]!(person);
+      const row = (await Bun.file("docs/dashboard.md").text())
+        .split("\n")
+        .find((line) => line.startsWith(`| ${name} `));
+      expect(Number(row?.split("|")[2])).toBe(person.clicks);
+    },
+    120_000,
+  );
+
+  describe("with the keyboard alone", () => {
+    const focused = () => page.locator(":focus");
+    const tabTo = async (name: string) => {
+      for (let presses = 0; presses < 60; presses++) {
+        await page.keyboard.press("Tab");
+        if ((await page.evaluate("document.activeElement.ariaLabel ?? document.activeElement.textContent")) === name)
+          return;
+      }
+      throw new Error(`Tab does not reach ${name}`);
+    };
+
+    test("the search leads to the terminal of a pod, and Shift+Tab out of it", async () => {
+      await person.begin();
+      await page.keyboard.press("Control+k");
+      await page.keyboard.type("exec database-0");
+      await page.getByRole("option", { name: /database-0/, selected: true }).waitFor();
+      expect(await accessibilityViolations(page)).toEqual([]);
+      await page.keyboard.press("Enter");
+      await person.sees("/ #");
+      await page.keyboard.press("Shift+Tab");
+      expect(await focused().textContent()).toBe("New shell");
+    });
+
+    test("arrow keys reach rows that have no element yet", async () => {
+      await person.begin();
+      await tabTo("All kinds");
+      await page.keyboard.press("Enter");
+      await tabTo("APIService");
+      expect(await page.getByRole("link", { name: "VolumeAttachment" }).count()).toBe(0);
+      await page.keyboard.press("End");
+      await focused()
+        .filter({ hasText: /^Volume|^Workload/ })
+        .waitFor();
+      await page.keyboard.press("Home");
+      await focused().filter({ hasText: "APIService" }).waitFor();
+      await page.keyboard.press("/");
+      await page.keyboard.type("coupons");
+      await tabTo("Coupon");
+      await page.keyboard.press("Enter");
+      await page.getByRole("row", { name: /spring shop 15/ }).waitFor();
+    });
+
+    test("a custom resource is deleted, and restored from its history", async () => {
+      await goTo(page, "objects/coupons.example.com/shop/spring");
+      await person.sees("Metadata");
+      await tabTo("Delete");
+      await page.keyboard.press("Enter");
+      await page.getByRole("dialog").waitFor();
+      expect(await accessibilityViolations(page)).toEqual([]);
+      await tabTo("Delete");
+      await page.keyboard.press("Enter");
+      await person.sees("Nothing here.");
+      await goTo(page, "objects/coupons.example.com/shop/spring?tab=history");
+      await person.sees("Deleted");
+      await tabTo("Restore");
+      await page.keyboard.press("Enter");
+      await page.getByRole("dialog").waitFor();
+      await tabTo("Restore");
+      await page.keyboard.press("Enter");
+      await person.finds("coupon/spring", ".spec.percent", "15");
+    });
+
+    test("the editor completes fields and marks unknown ones, and the dry run refuses them", async () => {
+      await goTo(page, "create");
+      await page.getByRole("textbox", { name: "YAML" }).waitFor();
+      await tabTo("YAML");
+      await page.keyboard.insertText(
+        "apiVersion: v1\nkind: Pod\nmetadata: { name: a }\nspec:\n  colour: red\n  containers:\n  - name: a\n    ",
+      );
+      await page.keyboard.type("imagePu");
+      await page.getByRole("option", { name: /imagePullPolicy/ }).waitFor();
+      await page.keyboard.type("llPolicy: Never");
+      await page.locator(".cm-lintRange-error", { hasText: "colour" }).waitFor();
+      await page.keyboard.press("Control+Enter");
+      await page.getByRole("alert").filter({ hasText: "spec.colour" }).waitFor();
+      await goTo(page, "");
+    });
+  });
+
+  test("a phone in Korean has the menu and the problems in Korean", async () => {
+    await using second = await startCommand(cluster.kubeconfig);
+    const phone = await visit(browser, second.link, {
+      locale: "ko-KR",
+      viewport: { width: 390, height: 760 },
+      hasTouch: true,
+      isMobile: true,
+    });
+    await phone.page.getByText(/payments 컨테이너가 계속 종료됩니다/).waitFor();
+    expect(await accessibilityViolations(phone.page)).toEqual([]);
+    await phone.page.getByRole("button", { name: "메뉴" }).tap();
+    await phone.page.getByRole("link", { name: "파드", exact: true }).tap();
+    await phone.page.getByRole("link", { name: "database-0" }).waitFor();
+    await phone.page.close();
+    expect(phone.faults).toEqual([]);
+  });
+
+  test("the link of agent dashboard leaves no code in the address, and signs in no second browser", async () => {
+    await using second = await startCommand(cluster.kubeconfig);
+    const owner = await visit(browser, second.link);
+    await owner.page.getByRole("heading", { name: "Overview" }).waitFor();
+    expect(owner.page.url()).toBe(`${second.origin}/ui/`);
+    expect(await owner.page.context().cookies()).toEqual([]);
+    const late = await visit(browser, second.link);
+    await late.page.getByText("The link has expired or was used before.").waitFor();
+    await owner.page.getByText("You are signed out").waitFor();
+    await Promise.all([owner.page.close(), late.page.close()]);
+  });
+
+  describe("at the port of the API server", () => {
+    let viewer: Visit;
+    afterAll(() => viewer?.page.close());
+
+    test("a pasted token gives the rights of its owner, and no more", async () => {
+      viewer = await visit(browser, `${serverOrigin}/ui/objects/deployments.apps/shop/web?namespace=shop`);
+      const user = new Person(viewer.page, cluster);
+      const signIn = async (token: string) => {
+        await viewer.page.getByLabel("Or paste a token").fill(token);
+        await user.press("Sign in");
+      };
+      await signIn("rubbish");
+      await user.sees("The server does not accept this token.");
+      expect(await accessibilityViolations(viewer.page)).toEqual([]);
+      await signIn(await cluster.must(["create", "token", "-n", "shop", "viewer"]));
+      await user.sees("Ready 3 / 3");
+      // The watch is a WebSocket, whose token is a subprotocol.
+      await cluster.must(["scale", "-n", "shop", "deploy/web", "--replicas=1"]);
+      await user.sees("Ready 1 / 1");
+      await user.press("Scale");
+      await viewer.page.keyboard.press("Enter");
+      await viewer.page
+        .getByRole("alert")
+        .filter({ hasText: /viewer" cannot patch resource "deployments\/scale"/ })
+        .waitFor();
+      await viewer.page.keyboard.press("Escape");
+      await user.open("Pods", "database-0", "Terminal");
+      await user.sees("You may not run commands in this pod.");
+      await user.open("Overview");
+      await user.sees(/Not checked, because you may not read them: nodes/);
+      expect(viewer.faults).toEqual([]);
+    });
+
+    test("a page that a tenant serves on the same origin cannot read the token", async () => {
+      await cluster.must(["create", "role", "-n", "shop", "open", "--verb=get", "--resource=services/proxy"]);
+      await cluster.must(["create", "rolebinding", "-n", "shop", "open", "--role=open", "--user=system:anonymous"]);
+      await eventually("the tenant's page", async () =>
+        (await viewer.page.goto(`${serverOrigin}/api/v1/namespaces/shop/services/web:80/proxy/`))?.ok(),
+      );
+      expect(await viewer.page.textContent("body")).toContain("tenant");
+      expect(await viewer.page.title()).toBe("");
+      expect(await viewer.page.evaluate<string>("window.origin")).toBe("null");
+    });
+
+    test("a revoked token ends the session", async () => {
+      await viewer.page.goto(`${serverOrigin}/ui/objects/pods?namespace=shop`);
+      await viewer.page.getByRole("link", { name: "database-0" }).waitFor();
+      await cluster.must(["delete", "serviceaccount", "-n", "shop", "viewer"]);
+      await viewer.page.getByText("You are signed out").waitFor();
+      expect(await viewer.page.evaluate("sessionStorage.length + localStorage.length")).toBe(0);
+    });
+  });
+
+  test("lists go on after the server was killed", async () => {
+    await goTo(page, "objects/pods");
+    await person.sees("database-0");
+    await cluster.crash();
+    await person.sees("The connection is interrupted");
+    await cluster.start();
+    await cluster.must(["run", "-n", "shop", "afterwards", "--image=none"]);
+    await person.sees("afterwards");
+  }, 120_000);
+});

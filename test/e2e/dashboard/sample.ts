@@ -1,0 +1,80 @@
+/** A cluster with the objects of shop.yaml, and browsers that are signed in to its dashboard. */
+import { join } from "node:path";
+import type { BrowserContextOptions } from "playwright-core";
+import type { Browser, Page } from "../../support/browser.ts";
+import { eventually } from "../../support/eventually.ts";
+import { agentPath, Cluster } from "../harness.ts";
+import { importBusybox } from "../images.ts";
+
+export const serverOrigin = "https://127.0.0.1:6443";
+
+export async function startShop(): Promise<Cluster> {
+  const cluster = new Cluster(["--node-name", "m1"]);
+  try {
+    await cluster.start();
+    await importBusybox(cluster);
+    await cluster.must(["apply", "-f", join(import.meta.dir, "shop.yaml")]);
+    await cluster.must(["-n", "shop", "rollout", "status", "deploy/web", "statefulset/database"]);
+    return cluster;
+  } catch (error) {
+    await cluster[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+export interface DashboardCommand extends AsyncDisposable {
+  /** Signs in one browser. */
+  readonly link: string;
+  readonly origin: string;
+}
+
+/** Runs `agent dashboard`. */
+export async function startCommand(kubeconfig: string): Promise<DashboardCommand> {
+  const child = Bun.spawn([agentPath, "dashboard", "--no-open", "--kubeconfig", kubeconfig], { stdin: "ignore" });
+  let output = "";
+  void child.stdout.pipeTo(new WritableStream({ write: (bytes) => void (output += Buffer.from(bytes).toString()) }));
+  const link = await eventually("the link of agent dashboard", async () => /http:\S+(?=\n)/.exec(output)?.[0]);
+  return {
+    link,
+    origin: new URL(link).origin,
+    async [Symbol.asyncDispose]() {
+      child.kill("SIGINT");
+      await child.exited;
+    },
+  };
+}
+
+export interface Visit {
+  readonly page: Page;
+  /** Exceptions of the page, what its Content-Security-Policy has refused, and requests to other hosts. */
+  readonly faults: string[];
+}
+
+/** A browser of its own, without any stored state. */
+export async function visit(browser: Browser, address: string, options: BrowserContextOptions = {}): Promise<Visit> {
+  const page = await browser.newPage({
+    ignoreHTTPSErrors: true,
+    locale: "en-GB",
+    timezoneId: "UTC",
+    viewport: { width: 1280, height: 800 },
+    ...options,
+  });
+  page.setDefaultTimeout(45_000);
+  const faults: string[] = [];
+  page.on("pageerror", (error) => faults.push(error.stack ?? error.message));
+  page.on("console", (message) => message.text().includes("Content Security Policy") && faults.push(message.text()));
+  page.on(
+    "request",
+    (request) => new URL(request.url()).origin !== new URL(address).origin && faults.push(request.url()),
+  );
+  await page.goto(address);
+  return { page, faults };
+}
+
+/** Shows `/ui/PATH` without loading the page again, as the browser's Back button does. */
+export async function goTo(page: Page, path: string): Promise<void> {
+  await page.getByRole("navigation").first().waitFor({ state: "attached" });
+  await page.evaluate(
+    `history.pushState(null, "", ${JSON.stringify(`/ui/${path}`)}); dispatchEvent(new PopStateEvent("popstate"))`,
+  );
+}
