@@ -6,6 +6,7 @@
  *
  * Each step follows from what the store says, so a crash between two steps loses nothing.
  */
+import { formats } from "../../lib/base/index.ts";
 import { type EncryptionRecords, handoverId, type RingRecord, type ServerRecord } from "./key-records.ts";
 
 export interface ServerView {
@@ -89,7 +90,7 @@ export function planLeader(view: LeaderView): LeaderStep {
     const unused = own.keys.findLast((name) => !known.includes(name));
     if (unused === undefined) return { type: "makeKey" };
     const keys = [...(ring?.keys ?? []), { name: unused, createdMs: nowMs }];
-    return { type: "change", ring: { ...(ring ?? { format: 1 }), keys } };
+    return { type: "change", ring: { ...(ring ?? { format: formats.keyRing.writes }), keys } };
   }
   const isComplete = waitsFor(records, servers, newest).length === 0;
   if (ring.writeKey !== newest && isComplete) return { type: "change", ring: { ...ring, writeKey: newest } };

@@ -2,7 +2,7 @@
  * The cluster's own keys on one server: reads and writes them on its disk, exchanges them with the other servers through
  * the store, and keeps the ring current. `key-plan.ts` decides each step.
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import { type Cancel, formats, type World } from "../../lib/base/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader, type WatchHandle } from "../../store/mvcc/index.ts";
 import { fingerprint, newKey } from "./edge/ciphers.ts";
 import { KeyExchange } from "./edge/key-exchange.ts";
@@ -141,7 +141,7 @@ export class ClusterKeys {
       await this.refresh();
       const { ring } = this.#records;
       const keys = [...(ring?.keys ?? []), { name, createdMs: this.#now() }];
-      if (await this.change({ ...(ring ?? { format: 1 }), keys }, undefined)) return name;
+      if (await this.change({ ...(ring ?? { format: formats.keyRing.writes }), keys }, undefined)) return name;
     }
     throw new Error(contention);
   }

@@ -1,12 +1,14 @@
 /** `node.json`: settings of a node that cannot change after the first start, and what `agent reset` needs to know. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { refuseNewerFormat } from "../../lib/base/index.ts";
 import type { ClusterSettings, ServerAddress } from "../../store/cluster/index.ts";
 import type { NodeConfig } from "./config.ts";
 import { ConfigError } from "./config-error.ts";
 
 export interface NodeFile {
-  readonly format: 1;
+  /** The version of the data directory: of this file, and of all files there that state none of their own. */
+  readonly format: number;
   readonly nodeName: string;
   readonly podCidr: string;
   readonly serviceCidr: string;
@@ -65,7 +67,7 @@ export function readNodeFile(path: string): NodeFile | undefined {
 
 export function parseNodeFile(path: string, text: string): NodeFile {
   const file = parse(path, text);
-  if (file.format !== 1) throw new ConfigError(`${path} was written by a newer version of kubun; use that version`);
+  refuseNewerFormat("dataDirectory", path, file.format);
   return file;
 }
 

@@ -3,6 +3,7 @@
  * what a new cluster needs besides the keys: the CA keys and node.json. So a backup contains all secrets of the
  * cluster.
  */
+import { formats } from "../../lib/base/index.ts";
 import { PackedFormat } from "../../lib/pack/index.ts";
 import { BoltError, planSnapshot, readContents, readSnapshotFile } from "../etcd/index.ts";
 import type { BoltFile, RandomAccess } from "../etcd/index.ts";
@@ -36,7 +37,7 @@ export class BackupError extends Error {
 const bucket = "kubun";
 /** Key in the bucket, and its value. */
 const headItem = "head";
-const headFormat = new PackedFormat<BackupHead>("kubun backup", 2);
+const headFormat = new PackedFormat<BackupHead>("kubun backup", formats.backup.writes);
 
 interface BackupHead {
   readonly info: BackupInfo;
@@ -50,7 +51,7 @@ export async function planBackup(options: {
 }): Promise<{ readonly info: BackupInfo; readonly file: BoltFile }> {
   const contents = await readContents(options.storage);
   const { revision, kvs } = contents;
-  const info: BackupInfo = { format: 2, ...options.info, revision, keys: kvs.length };
+  const info: BackupInfo = { format: formats.backup.writes, ...options.info, revision, keys: kvs.length };
   const items = new Map([[headItem, headFormat.pack({ info, files: [...options.files] })]]);
   // A backup has no Raft log, so term and index have no meaning.
   const file = planSnapshot({ ...contents, raftTerm: 1, raftIndex: 1, extra: { bucket, items } });
@@ -96,7 +97,13 @@ export function backupNames(names: readonly string[]): string[] {
 }
 
 /** Keys that are not restored: they describe the servers of the old cluster. */
-const serverPrefixes = ["/kubun/leader", "/kubun/nodes/", "/kubun/encryption/servers/", "/kubun/encryption/handover/"];
+const serverPrefixes = [
+  "/kubun/leader",
+  "/kubun/nodes/",
+  "/kubun/upgrade/",
+  "/kubun/encryption/servers/",
+  "/kubun/encryption/handover/",
+];
 
 /**
  * A restored store starts this many revisions later, and earlier revisions are compacted. The old cluster cannot have

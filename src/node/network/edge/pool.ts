@@ -8,7 +8,15 @@
  *
  * With two IP families, a pod has the same place in both ranges, and its file is named after its first address.
  */
-import { addressAt, type Cidr, cidrSize, formatCidr, parseIp } from "../../../lib/base/index.ts";
+import {
+  addressAt,
+  type Cidr,
+  cidrSize,
+  formatCidr,
+  formats,
+  parseIp,
+  refuseNewerFormat,
+} from "../../../lib/base/index.ts";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AttachRequest } from "../types.ts";
@@ -57,7 +65,7 @@ export class AddressPool {
       const address = parseIp(name);
       if (address === undefined) continue;
       const path = join(this.#directory, name);
-      this.#remember(parseReservation(readFileSync(path, "utf8"), name));
+      this.#remember(readReservation(path, name));
       const { mtimeMs } = statSync(path);
       const index = Number(address.value - this.#ranges[0]!.value) - firstOffset;
       if (mtimeMs <= newestMs || index < 0 || index >= this.#count) continue;
@@ -81,7 +89,9 @@ export class AddressPool {
     const index = this.#nextFree();
     const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
     const reservation = { sandboxId: request.sandboxId, addresses, portMappings: request.portMappings };
-    writeFileSync(this.#path(reservation), JSON.stringify({ version: 1, ...reservation }), { flag: "wx" });
+    writeFileSync(this.#path(reservation), JSON.stringify({ version: formats.addressRecord.writes, ...reservation }), {
+      flag: "wx",
+    });
     this.#next = index + 1;
     this.#remember(reservation);
     return reservation;
@@ -122,12 +132,18 @@ export class AddressPool {
   }
 }
 
-function parseReservation(text: string, address: string): Reservation {
+function readReservation(path: string, address: string): Reservation {
+  const { version, sandboxId, portMappings, addresses = [address] } = parseFile(readFileSync(path, "utf8"));
+  refuseNewerFormat("addressRecord", path, version);
+  if (typeof sandboxId === "string" && Array.isArray(portMappings)) return { sandboxId, addresses, portMappings };
+  return { sandboxId: "", addresses: [address], portMappings: [] };
+}
+
+function parseFile(text: string): Partial<Reservation & { readonly version: number }> {
   try {
-    const { sandboxId, portMappings, addresses = [address] } = JSON.parse(text) as Partial<Reservation>;
-    if (typeof sandboxId === "string" && Array.isArray(portMappings)) return { sandboxId, addresses, portMappings };
+    return { ...(JSON.parse(text) as object) };
   } catch {
     // An empty file of a crash; see the header.
+    return {};
   }
-  return { sandboxId: "", addresses: [address], portMappings: [] };
 }

@@ -1,10 +1,11 @@
 /** Records of sandboxes and containers on disk, and the paths of all files. Pure. */
 import { join } from "node:path";
+import { formats } from "../../../lib/base/index.ts";
 import type { Capability } from "./capabilities.ts";
 import type { ContainerConfig, SandboxConfig } from "../types.ts";
 import type { ResolvedUser } from "./users.ts";
 
-export const recordVersion = 1;
+export const recordVersion = formats.containerRecord.writes;
 
 export interface SandboxRecord {
   readonly version: typeof recordVersion;

@@ -6,6 +6,7 @@
  * a small change costs a few dozen bytes, and the oldest versions can be deleted without rewriting the others.
  */
 import { Database } from "bun:sqlite";
+import { formats } from "../../../lib/base/index.ts";
 import type {
   Moment,
   PastKeyValue,
@@ -33,7 +34,7 @@ export type ResolvedMoment =
   /** `oldest`: the first moment after it that can be read. */
   | { readonly type: "tooOld" | "gap"; readonly oldest: Moment | undefined };
 
-const format = 1;
+const format = formats.history.writes;
 /** Most differences that are applied to read an old version; then a version is stored whole. */
 const stepsMax = 32;
 /** Keys that one step of `maintain` cleans up. */

@@ -8,7 +8,7 @@
  * So the certificate is checked here before anything is read or written.
  */
 import type { Socket, SocketHandler } from "bun";
-import type { Cancel, World } from "../../../lib/base/index.ts";
+import { type Cancel, formats, type World } from "../../../lib/base/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { PeerFrameQueue, PeerFrameReader } from "../peers/peer-frame.ts";
 import type { PeerFrameKind } from "../peers/peer-frame.ts";
@@ -38,7 +38,8 @@ export interface PeerLinkOptions {
   readonly onClosed: (link: PeerLink, reason: string) => void;
 }
 
-const protocolVersion = 1;
+/** A peer of a later version is accepted: it knows this one, and decides whether it can speak it. */
+const protocolVersion = formats.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
 /** Limit for the TCP connection. Shorter than the kernel's pauses between attempts. */
 const connectTimeoutMs = 2_000;
@@ -252,7 +253,7 @@ export class PeerLink {
 
   #takeHello(kind: PeerFrameKind, payload: Uint8Array): void {
     const [version = 0, purpose = 0] = payload;
-    if (kind !== "hello" || version < 1) return this.fail("it does not begin with hello");
+    if (kind !== "hello" || version < formats.raftPeers.readsMin) return this.fail("it does not begin with hello");
     if (this.#options.purpose === undefined) {
       const asked = purposes[purpose];
       if (asked === undefined) return this.fail("it asks for a purpose that this version does not know");

@@ -1,4 +1,5 @@
 /** The first frame of every file. It contains JSON, so that `head -c` shows what the file is. */
+import { formats } from "../../../lib/base/index.ts";
 import { FormatError } from "../bytes.ts";
 import type { ByteWriter } from "../bytes.ts";
 import { readFrame, writeFrame } from "./frame.ts";
@@ -6,7 +7,7 @@ import type { Frame } from "./frame.ts";
 import { DamageError } from "./identity.ts";
 import type { Identity } from "./identity.ts";
 
-export const formatVersion = 1;
+export const formatVersion = formats.raftLog.writes;
 
 export interface FileHeader extends Identity {
   readonly type: "log" | "snapshot";

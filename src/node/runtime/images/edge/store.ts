@@ -23,7 +23,7 @@ import {
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { World } from "../../../../lib/base/index.ts";
+import { formats, refuseNewerFormat, type World } from "../../../../lib/base/index.ts";
 import type { ImageProcessConfig } from "../../embedded/process-spec.ts";
 import { readJson, writeJson } from "../../embedded/edge/files.ts";
 import { LayeredRoot } from "./layered-root.ts";
@@ -88,6 +88,7 @@ export class ImageStore {
     const known = new Set([...this.#layers.values()].map((layer) => layer.number));
     for (const name of readdirSync(join(this.#directory, "records"))) {
       const record = name.endsWith(".json") ? readJson<ImageRecord>(join(this.#directory, "records", name)) : undefined;
+      refuseNewerFormat("imageRecord", join(this.#directory, "records", name), record?.version);
       if (record?.layers.every((number) => known.has(number))) this.#images.set(record.id, record);
       else rmSync(join(this.#directory, "records", name), { force: true });
     }
@@ -165,7 +166,7 @@ export class ImageStore {
     }
     this.#write({
       ...image,
-      version: 1,
+      version: formats.imageRecord.writes,
       repoTags: [...new Set([...(existing?.repoTags ?? []), ...image.repoTags])],
       repoDigests: [...new Set([...(existing?.repoDigests ?? []), ...image.repoDigests])],
       blobs: [...new Set([...(existing?.blobs ?? []), ...(image.blobs ?? [])])],

@@ -8,7 +8,14 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { isAbsolute, join, resolve } from "node:path";
-import { type Cancel, KeyedLock, repeat, Semaphore, type World } from "../../../../../lib/base/index.ts";
+import {
+  type Cancel,
+  KeyedLock,
+  refuseNewerFormat,
+  repeat,
+  Semaphore,
+  type World,
+} from "../../../../../lib/base/index.ts";
 import { measureDiskUsage } from "../../../../../lib/linux/edge/index.ts";
 import type { PodNetwork } from "../../../../network/index.ts";
 import { readNodeStats } from "../../../edge/node-stats.ts";
@@ -431,6 +438,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const containers = new Map<string, ContainerEntry[]>();
     for (const id of readdirSync(containersPath(host))) {
       const record = readJson<ContainerRecord>(containerRecordPath(host, id));
+      refuseNewerFormat("containerRecord", containerRecordPath(host, id), record?.version);
       if (!record) {
         rmSync(containerPath(host, id), { recursive: true, force: true });
         continue;
@@ -448,6 +456,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   async #adoptSandbox(host: SandboxHost, id: string, containers: ReadonlyMap<string, ContainerEntry[]>): Promise<void> {
     const record = readJson<SandboxRecord>(sandboxRecordPath(host, id));
+    refuseNewerFormat("containerRecord", sandboxRecordPath(host, id), record?.version);
     if (!record) return rmSync(sandboxPath(host, id), { recursive: true, force: true });
     const sandbox = new Sandbox(host, record);
     for (const entry of containers.get(id) ?? []) sandbox.containers.set(entry.record.id, entry);
