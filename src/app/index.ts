@@ -22,7 +22,7 @@ export { clockDifferenceMsMax } from "./checks/limits.ts";
 export { purposeOf } from "./certificates/purposes.ts";
 export type { TokenInfo } from "./membership/token-handlers.ts";
 export { dataPaths, defaultDataDirectory } from "./config/paths.ts";
-export { gitCommit, kubernetesVersion, kubunVersion, userAgent } from "./version.ts";
+export { architecture, gitCommit, kubernetesVersion, kubunVersion, userAgent } from "./version.ts";
 export type { EndReason, NodeReport, RunningNode } from "./node.ts";
 
 export async function resolveConfig(settings: NodeSettings, peer?: string): Promise<NodeConfig> {
@@ -51,6 +51,14 @@ export async function readNodeCertificates(directory: string, nodeName: string):
   const { certificateWarnings } = await import("./certificates/certificate-warnings.ts");
   return { nodes: [node], replacements: [], warnings: certificateWarnings(node, Date.now()) };
 }
+
+export { isOnTrial, provenExitCode } from "./upgrade/trial-protocol.ts";
+export type { UpgradeStatus } from "./upgrade/handlers.ts";
+export type { Binary, Upgrade } from "./upgrade/records.ts";
+
+export const loadInstall = () => import("./install/install.ts");
+export const loadUninstall = () => import("./install/uninstall.ts");
+export const loadUpgrade = () => import("./upgrade/for-commands.ts");
 
 export { countFailure, restartDelayMs } from "./supervision/restart-delay.ts";
 export { s3FromEnvironment } from "./config/s3-settings.ts";

@@ -26,6 +26,7 @@ import { refuseNamesOfApi } from "./membership/kubelet-names.ts";
 import { callExtender } from "./parts/extender-call.ts";
 import { agentCommand } from "./parts/runtime.ts";
 import { tryConnect } from "./parts/try-connect.ts";
+import { leadUpgrades } from "./parts/upgrades.ts";
 import { RunningParts } from "./running-parts.ts";
 import type { ServerContext } from "./server.ts";
 
@@ -55,6 +56,7 @@ const leaderTasks: readonly LeaderTask[] = [
   { name: "node autoscaler", disabledBy: "controllers", start: runNodeAutoscaler },
   { name: "availability of APIServices", start: ({ apiServer, leaderKey }) => apiServer.keepApiServices(leaderKey) },
   { name: "scheduled backups", start: ({ backups }) => backups.schedule()?.stop },
+  { name: "upgrades", start: runUpgrades },
 ];
 
 /** Takes part in the election, and runs the leader tasks for as long as this server leads. */
@@ -110,6 +112,11 @@ function warnAboutCertificates({ world, store, apiServer, leaderKey }: LeaderCon
   const user = component("system:kube-controller-manager");
   const client = localClient(apiServer, { user, part: "agent", leaderKey });
   return reportCertificateWarnings({ world, storage: store.storage, client });
+}
+
+function runUpgrades({ world, store: { storage, member }, apiServer, leaderKey }: LeaderContext): Stop {
+  const client = localClient(apiServer, { user: component("system:kube-controller-manager"), part: "agent" });
+  return leadUpgrades({ world, storage, member, client, leaderKey });
 }
 
 /**

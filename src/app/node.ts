@@ -3,7 +3,7 @@
  * `node.json`. Later starts use that file.
  */
 import { join } from "node:path";
-import type { World } from "../lib/base/index.ts";
+import { formats, type World } from "../lib/base/index.ts";
 import { createSystemWorld, systemRandom } from "../lib/base/edge.ts";
 import { setOutOfMemoryScore } from "../lib/linux/edge/index.ts";
 import type { ServerAddress } from "../store/cluster/index.ts";
@@ -24,14 +24,16 @@ import {
 import { RunningParts } from "./running-parts.ts";
 import { releaseMemoryWhenIdle } from "./supervision/release-memory.ts";
 import { Supervisor } from "./supervision/supervisor.ts";
+import type { TrialEnd } from "./upgrade/trial-protocol.ts";
 import { type DataPaths, dataPaths } from "./config/paths.ts";
 import { type PreflightResult, preflight, usesDataplane } from "./preflight/preflight.ts";
 
 /**
  * Why a node must stop: it has `left` its cluster. Or it must start again, because it was `promoted` from worker to
- * server, its certificates were `renewed`, or a part `failed` that cannot be restarted alone.
+ * server, its certificates were `renewed`, or a part `failed` that cannot be restarted alone. In an upgrade, it
+ * makes way for the `trial` of another program; on trial it ends as `proven` or `rejected`.
  */
-export type EndReason = "left" | "promoted" | "renewed" | "failed";
+export type EndReason = "left" | "promoted" | "renewed" | "failed" | "trial" | TrialEnd;
 
 /** Receives each part that has started. `agent up` prints them. */
 export interface NodeReport {
@@ -66,6 +68,7 @@ export interface StartContext {
   setServer(memberId: number): void;
   /** The parts of this node use certificates that were replaced. */
   setRenewed(): void;
+  readonly stopForUpgrade: (why: "trial" | TrialEnd) => void;
 }
 
 export async function startNode(given: NodeConfig, report: NodeReport): Promise<RunningNode> {
@@ -138,6 +141,7 @@ function contextOf(
       onOver("promoted");
     },
     setRenewed: () => onOver("renewed"),
+    stopForUpgrade: onOver,
   };
 }
 
@@ -187,7 +191,7 @@ function fileOf(config: NodeConfig, cluster: NodeFileCluster): NodeFile {
   const server = localServer(config);
   const datastore = config.datastore && { datastore: config.datastore.endpoints };
   return {
-    format: 1,
+    format: formats.dataDirectory.writes,
     nodeName,
     podCidr,
     serviceCidr,

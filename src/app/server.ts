@@ -31,6 +31,7 @@ import { NodeParts, requestPodCidr } from "./parts/node-parts.ts";
 import { firstNodeCidr } from "./parts/runtime.ts";
 import { tryConnect } from "./parts/try-connect.ts";
 import { type NodeStore, openNodeStore } from "./parts/store.ts";
+import { followUpgrades, removeUploads } from "./parts/upgrades.ts";
 import { ApiSocket } from "./processes/api-access.ts";
 import { servesEtcd } from "./preflight/preflight.ts";
 
@@ -103,6 +104,7 @@ export async function startServer(start: StartContext): Promise<void> {
     ...{ ...start, store, past, encryption, backups },
     ...{ certificates, pki, apiServer, addresses },
   };
+  removeUploads(start);
   const records = await listenForClients(context);
   writeNodeFile(paths.node, start.nodeFile());
   await putNode(store.storage, ownRecord(context));
@@ -135,6 +137,10 @@ export async function startServer(start: StartContext): Promise<void> {
     nodeParts.useCertificates(kubeletTls(pki)).catch((error: unknown) => {
       world.log.warn("the kubelet did not take its new certificates", { error });
     });
+  });
+  followUpgrades(start, {
+    ...{ storage, client: nodeClient, processes: () => nodeParts.status() },
+    tls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
   });
 }
 

@@ -8,9 +8,10 @@ export const kubunVersion = typeof KUBUN_VERSION === "string" ? KUBUN_VERSION : 
 export const gitCommit = typeof KUBUN_COMMIT === "string" ? KUBUN_COMMIT : "unknown";
 /** The Kubernetes release whose API is served, with our version as build metadata (semver §10). */
 export const kubernetesVersion = `${kubernetesTag}+kubun.${kubunVersion}`;
+/** As Go and Kubernetes name it. */
+export const architecture = process.arch === "x64" ? "amd64" : process.arch;
 /** The name in front becomes the field manager of the part's writes, so it is that of the upstream component. */
-export const userAgentOf = (part: string): string =>
-  `${part}/${kubunVersion} (linux/${process.arch === "x64" ? "amd64" : process.arch})`;
+export const userAgentOf = (part: string): string => `${part}/${kubunVersion} (linux/${architecture})`;
 export const userAgent = userAgentOf("agent");
 
 /** `/version`, as k8s.io/apimachinery/pkg/version.Info. */
@@ -23,5 +24,5 @@ export const versionInfo = {
   buildDate: "1970-01-01T00:00:00Z",
   goVersion: `bun${Bun.version}`,
   compiler: "bun",
-  platform: `linux/${process.arch === "x64" ? "amd64" : process.arch}`,
+  platform: `linux/${architecture}`,
 } as const;

@@ -20,6 +20,7 @@ import type { StartContext } from "./node.ts";
 import { writeNodeFile, writePrivate } from "./config/node-file.ts";
 import { NodeParts, requestPodCidr } from "./parts/node-parts.ts";
 import { firstNodeCidr } from "./parts/runtime.ts";
+import { followUpgrades } from "./parts/upgrades.ts";
 import { type ApiAccess, connectToApi } from "./processes/api-access.ts";
 
 /** Interval between requests for the list of servers. */
@@ -100,6 +101,8 @@ export async function startWorker(start: StartContext): Promise<void> {
       ...{ apiServerCa: readFileSync(join(paths.pki, "kubelet-client-ca.crt"), "utf8"), clientCa: ca },
     },
   });
+  const tls = () => ({ ca, cert: kubelet.certificate, key: kubelet.key });
+  servers.onUpgrade = followUpgrades(start, { client, tls, processes: () => nodeParts.status() });
 }
 
 function openForwarder({ config, world, node }: StartContext, hostname: string): Promise<ApiForwarder> {
@@ -108,6 +111,7 @@ function openForwarder({ config, world, node }: StartContext, hostname: string):
 
 /** Keeps the list of servers up to date, in the forwarders and in node.json. */
 class ServerListUpdater {
+  onUpgrade: (() => void) | undefined;
   readonly #start: StartContext;
   readonly #client: Client;
   readonly #forwarders: readonly ApiForwarder[];
@@ -130,11 +134,13 @@ class ServerListUpdater {
 
   async #ask(): Promise<void> {
     try {
-      const { servers, role } = (await (await this.#client.raw(clusterPaths.servers)).json()) as ServerList;
+      const response = await this.#client.raw(clusterPaths.servers);
+      const { servers, role, isUpgrading } = (await response.json()) as ServerList;
       // Without this filter, a worker that was made a server would forward connections to itself.
       const others = servers.filter(({ name }) => name !== this.#start.config.nodeName);
       for (const forwarder of this.#forwarders) forwarder.setServers(others);
       this.#start.setServers(others);
+      if (isUpgrading) this.onUpgrade?.();
       if (role === "server") await this.#becomeServer();
     } catch (error) {
       if (!this.#isStopped) this.#report(error);

@@ -13,6 +13,8 @@ export const run = (command: readonly string[], options: RunOptions = {}): Promi
 
 export interface ClusterOptions {
   readonly bind?: string;
+  /** The binary of this node. Default: dist/agent. */
+  readonly program?: string;
   readonly wrap?: (command: readonly string[]) => readonly string[];
 }
 
@@ -21,6 +23,7 @@ export class Cluster {
   readonly kubeconfig = join(this.dataDirectory, "admin.kubeconfig");
   readonly flags: readonly string[];
   readonly bind: string;
+  program: string;
   /** Prefixes a command so that it runs on the machine of the agent. */
   readonly #wrap: (command: readonly string[]) => readonly string[];
   agent: Bun.Subprocess<"ignore", "pipe", "pipe"> | undefined;
@@ -31,6 +34,7 @@ export class Cluster {
     this.flags = flags;
     this.#wrap = options.wrap ?? ((command) => command);
     this.bind = options.bind ?? "127.0.0.1";
+    this.program = options.program ?? agentPath;
   }
 
   /** Resolves when the agent is ready, with the milliseconds since its exec. */
@@ -46,7 +50,7 @@ export class Cluster {
   async #run(command: readonly string[]): Promise<number> {
     const started = performance.now();
     const flags = ["--data-dir", this.dataDirectory, "--bind", this.bind, ...this.flags];
-    const child = Bun.spawn([...this.#wrap([agentPath, ...command, ...flags])], {
+    const child = Bun.spawn([...this.#wrap([this.program, ...command, ...flags])], {
       env: process.env,
       stdin: "ignore",
       stdout: "pipe",

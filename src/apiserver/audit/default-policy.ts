@@ -38,6 +38,8 @@ export function defaultPolicy(parts: readonly string[]): Policy {
         ? [{ level: "None", users: parts, verbs: [...reads, "create", "update", "patch"] } as const]
         : []),
       { level: "None", userGroups: ["system:nodes"], verbs: [...reads, "update", "patch"] },
+      // During an upgrade, each node sends several of these a second.
+      { level: "None", userGroups: ["system:nodes"], nonResourceURLs: ["/kubun/v1/upgrade/reports"] },
       {
         level: "Metadata",
         resources: [

@@ -167,8 +167,8 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule("list watch", "networking.k8s.io", "networkpolicies"),
   ],
   "kubun:node": [
-    paths("get", "/kubun/v1/servers"),
-    paths("post", "/kubun/v1/leave /kubun/v1/promotion /kubun/v1/certificates/nodes"),
+    paths("get", "/kubun/v1/servers /kubun/v1/upgrade/binaries/*"),
+    paths("post", "/kubun/v1/leave /kubun/v1/promotion /kubun/v1/certificates/nodes /kubun/v1/upgrade/reports"),
   ],
   "kubun:node-autoscaler": [
     events,

@@ -24,6 +24,7 @@ export const parts = [
   "ingress",
   "volume-snapshots",
   "etcd",
+  "upgrade",
   "web",
 ] as const;
 /** A node that restarts is silent for some seconds, and must not be replaced. */
@@ -45,7 +46,7 @@ const node = {
   disabled: {
     flag: "--disable <parts>",
     description:
-      "leave out kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress, volume-snapshots, etcd or web (dashboard and documentation); several with commas",
+      "leave out kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress, volume-snapshots, etcd, upgrade or web (dashboard and documentation); several with commas",
     readList: (texts, flag) => new Set(texts.map((text) => read.choice(...parts).read(text, flag))),
   },
   isApiOnly: {

@@ -24,6 +24,10 @@ export interface DataPaths {
   readonly apiSocket: string;
   /** For the metrics of the HTTP proxy. */
   readonly ingressSocket: string;
+  /** The state and the programs of an upgrade that is under way. */
+  readonly upgrade: string;
+  /** The program that this node ran before its last upgrade. */
+  readonly previousProgram: string;
   /** See node-file.ts. */
   readonly node: string;
 }
@@ -50,6 +54,8 @@ export function dataPaths(root: string): DataPaths {
     auditLog: join(root, "audit", "audit.log"),
     apiSocket: join(root, "api.sock"),
     ingressSocket: join(root, "http.sock"),
+    upgrade: join(root, "upgrade"),
+    previousProgram: join(root, "agent.previous"),
     node: join(root, "node.json"),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * The paths below `/kubun/v1/` of the API server: joining and leaving, join tokens, members. The authorizer decides who
+ * The paths below `/kubun/v1/` of the API server: joining and leaving, join tokens, members, upgrades. The authorizer decides who
  * may call what.
  */
 import { unknownPath } from "../../api/index.ts";
@@ -12,6 +12,9 @@ import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
 import { joinNode, renewCertificates, sendAuthority, sendServerFiles } from "./join-handlers.ts";
 import { changeMember, leaveNode, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
+
+/** Loaded when they are first called. */
+const upgrades = () => import("../upgrade/handlers.ts");
 
 const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`GET ${clusterPaths.ca}`]: sendAuthority,
@@ -30,6 +33,12 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`GET ${clusterPaths.members}`]: listMembers,
   [`PATCH ${clusterPaths.members}/:name`]: changeMember,
   [`DELETE ${clusterPaths.members}/:name`]: removeMember,
+  [`GET ${clusterPaths.upgrade}`]: async (call) => (await upgrades()).showUpgrade(call),
+  [`POST ${clusterPaths.upgrade}`]: async (call) => (await upgrades()).startUpgrade(call),
+  [`DELETE ${clusterPaths.upgrade}`]: async (call) => (await upgrades()).abortUpgrade(call),
+  [`PUT ${clusterPaths.upgradeBinaries}/:sum`]: async (call, sum) => (await upgrades()).uploadBinary(call, sum),
+  [`GET ${clusterPaths.upgradeBinaries}/:sum`]: async (call, sum) => (await upgrades()).sendBinary(call, sum),
+  [`POST ${clusterPaths.upgradeReports}`]: async (call) => (await upgrades()).exchangeReport(call),
 };
 
 const route = createRouter(routes, () => {

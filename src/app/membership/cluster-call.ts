@@ -2,7 +2,7 @@
 import { ApiError, badRequest } from "../../api/index.ts";
 import type { Client } from "../../api/client/index.ts";
 import type { ExtensionRequest } from "../../apiserver/index.ts";
-import type { IpFamily, World } from "../../lib/base/index.ts";
+import { formats, type IpFamily, type World } from "../../lib/base/index.ts";
 import type { ClusterPki } from "../../lib/pki/index.ts";
 import { PackedFormat } from "../../lib/pack/index.ts";
 import {
@@ -27,6 +27,8 @@ export interface ClusterContext {
   readonly pki: ClusterPki;
   readonly serverFiles: () => Promotion["files"];
   readonly workerFiles: (record: NodeRecord & { readonly keys: WorkerKeys }) => Promise<Renewal["files"]>;
+  /** Where this server keeps the programs of an upgrade. Undefined: it takes no part in upgrades. */
+  readonly upgradeFolder: string | undefined;
   /** Acts as an administrator. */
   readonly client: () => Client;
 }
@@ -35,8 +37,8 @@ export interface ClusterCall extends ClusterContext {
   readonly request: ExtensionRequest;
 }
 
-export const joinAnswerFormat = new PackedFormat<JoinAnswer>("answer to a join request", 1);
-export const promotionFormat = new PackedFormat<Promotion>("answer to a new server", 1);
+export const joinAnswerFormat = new PackedFormat<JoinAnswer>("answer to a join request", formats.joinAnswer.writes);
+export const promotionFormat = new PackedFormat<Promotion>("answer to a new server", formats.joinAnswer.writes);
 
 export async function readJson({ request }: ClusterCall): Promise<Record<string, unknown>> {
   const text = new TextDecoder().decode(await request.body());

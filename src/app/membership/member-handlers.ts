@@ -3,6 +3,7 @@ import { badRequest, isReason } from "../../api/index.ts";
 import { resourceReferences } from "../../api/client/index.ts";
 import { kubeletKeysClaim } from "../../apiserver/index.ts";
 import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "../../store/cluster/index.ts";
+import { isUnderWay, readUpgrade } from "../upgrade/records.ts";
 import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
 import { deletePodsOf, drain } from "./drain.ts";
 import type { LeaveAnswer } from "./leave.ts";
@@ -15,6 +16,7 @@ export async function listServers(call: ClusterCall): Promise<Response> {
   return Response.json({
     servers: serverAddresses(records, caller),
     role: caller?.role ?? "worker",
+    isUpgrading: isUnderWay((await readUpgrade(call.storage, true)).upgrade),
   } satisfies ServerList);
 }
 

@@ -66,6 +66,7 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
     pki,
     serverFiles: filesOfServers,
     workerFiles: signFiles,
+    upgradeFolder: config.disabled.has("upgrade") ? undefined : paths.upgrade,
     client: () => localClient(holder.apiServer!, { user: administrator, part: "agent" }),
   });
   const audit = await startAudit(context);

@@ -22,6 +22,7 @@ export async function leave(io: Io, options: LeaveOptions): Promise<number> {
     askControl({ dataDirectory }, "leave", { drainTimeoutMs }),
   );
   if (left.length > 0) io.error(`These pods did not move within the time limit: ${left.join(", ")}\n`);
-  io.out(`The node has left its cluster. Next:\n\n  agent reset --data-dir ${dataDirectory}\n`);
+  const next = `  agent reset --data-dir ${dataDirectory}\n  agent uninstall    # instead, if the node is a service\n`;
+  io.out(`The node has left its cluster. Next:\n\n${next}`);
   return 0;
 }

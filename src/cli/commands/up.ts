@@ -1,14 +1,19 @@
 /** `agent up` and `agent join`: run a node in the foreground until SIGTERM or SIGINT. */
 import { readFileSync } from "node:fs";
-import { hideArgument } from "../../lib/linux/edge/index.ts";
+import { createSystemWorld } from "../../lib/base/edge.ts";
+import { PR, signals } from "../../lib/linux/index.ts";
+import { hideArgument, notifyService, processControl } from "../../lib/linux/edge/index.ts";
 import {
   countFailure,
   dataPaths,
   type EndReason,
+  isOnTrial,
   kubernetesVersion,
   kubunVersion,
+  loadUpgrade,
   type NodeConfig,
   type NodeSettings,
+  provenExitCode,
   readNodeFile,
   resolveConfig,
   restartDelayMs,
@@ -18,42 +23,69 @@ import { UsageError } from "../errors.ts";
 import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 
-/** Resolves when the node has stopped. `peer` is the argument of `agent join`. */
-export async function up(io: Io, settings: NodeSettings, peer?: string): Promise<void> {
+/** Resolves with the exit code when the node has stopped. `peer` is the argument of `agent join`. */
+export async function up(io: Io, settings: NodeSettings, peer?: string): Promise<number> {
+  // Without the process that watches it, a program on trial would hold the ports of the next start.
+  if (isOnTrial) processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   const config = await resolveConfig(settings, peer);
   const stopped = signalled();
   io.detach();
   for (let failures = 0; ;) {
     const startedAt = performance.now();
     const why = await run(io, config, stopped);
+    if (why === "stopped" || why === "left") return 0;
+    if (why === "proven") return provenExitCode;
+    if (why === "rejected" || (why === "failed" && isOnTrial)) return 1;
+    if (why === "trial" && (await tryOtherProgram(config, stopped)) === "stopped") return 0;
     if (why === "failed") {
       failures = countFailure(failures, performance.now() - startedAt);
       await Promise.race([Bun.sleep(restartDelayMs(failures)), stopped]);
-    } else if (why !== "promoted" && why !== "renewed") return;
+    }
   }
 }
+
+/** If the program proves itself, this process becomes it and keeps its pid, so systemd and shells notice nothing. */
+async function tryOtherProgram(config: NodeConfig, stopped: Promise<string>): Promise<"rejected" | "stopped"> {
+  const { runTrial, withoutToken } = await loadUpgrade();
+  const words = withoutToken(process.argv.slice(2));
+  const world = createSystemWorld({ level: config.logLevel });
+  const outcome = await runTrial({ world, folder: dataPaths(config.dataDirectory).upgrade, words, stopped });
+  if (outcome.type !== "installed") return outcome.type;
+  return process.execve!(outcome.program, [process.argv0, ...words], process.env);
+}
+
+const endMessages: Readonly<Record<EndReason, string>> = {
+  left: "this node has left the cluster; stopping",
+  promoted: "the cluster has too few servers: this node becomes one; pods keep running",
+  failed: "an unexpected error: the node starts again; pods keep running",
+  renewed: "the certificates were renewed: the node starts again; pods keep running",
+  trial: "upgrade: the node tries another program; pods keep running",
+  proven: "upgrade: this program is healthy and will be installed; pods keep running",
+  rejected: "upgrade: the node goes back to its installed program; pods keep running",
+};
+
+const startMsMax = 30_000;
 
 /** Starts the node and waits until it must stop or start again. */
 async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promise<EndReason | "stopped"> {
   const startedAt = performance.now();
   // Printed with the first part, so that a failed start prints only its error.
   let head = `kubun ${kubunVersion} (Kubernetes ${kubernetesVersion.split("+")[0]})\n`;
+  // A node that waits for other servers must not hold up the boot, nor the start of those servers.
+  const waiting = setTimeout(() => notifyService("READY=1\nSTATUS=still starting; see the log"), startMsMax);
   const node = await startNode(config, {
     onPart: (name, value) => {
       io.out(`${head}  ${name.padEnd(12)} ${value}\n`);
       head = "";
     },
-  });
+  }).finally(() => clearTimeout(waiting));
+  notifyService(`READY=1\nSTATUS=${config.nodeName} runs as a ${node.role}`);
   const what = node.role === "worker" ? "node" : "cluster";
   io.out(
     `The ${what} is ready after ${Math.round(performance.now() - startedAt)} ms. Next:\n\n${next(node.role, config)}\n`,
   );
   const why = await Promise.race([node.over, stopped.then((signal) => ({ signal }))]);
-  if (why === "left") io.error("this node has left the cluster; stopping\n");
-  else if (why === "promoted") io.error("the cluster has too few servers: this node becomes one; pods keep running\n");
-  else if (why === "failed") io.error("an unexpected error: the node starts again; pods keep running\n");
-  else if (why === "renewed") io.error("the certificates were renewed: the node starts again; pods keep running\n");
-  else io.error(`${why.signal}: stopping; pods keep running\n`);
+  io.error(`${typeof why === "string" ? endMessages[why] : `${why.signal}: stopping; pods keep running`}\n`);
   await node.stop();
   return typeof why === "string" ? why : "stopped";
 }
@@ -66,7 +98,7 @@ function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiO
 }
 
 /** `agent join`: a restart needs neither peer nor token; a first start needs both. */
-export async function join(io: Io, peer: string | undefined, settings: NodeSettings): Promise<void> {
+export async function join(io: Io, peer: string | undefined, settings: NodeSettings): Promise<number> {
   const config = await resolveConfig(settings);
   if (readNodeFile(dataPaths(config.dataDirectory).node) !== undefined) return up(io, settings);
   const token = readToken(config);
@@ -74,10 +106,10 @@ export async function join(io: Io, peer: string | undefined, settings: NodeSetti
   if (token === undefined) {
     throw new UsageError('a new node needs a token: print one with "agent token create" on a node of the cluster');
   }
-  await up(io, { ...settings, token }, peer);
+  return up(io, { ...settings, token }, peer);
 }
 
-function readToken({ token, tokenFile }: NodeConfig): string | undefined {
+export function readToken({ token, tokenFile }: NodeConfig): string | undefined {
   if (token !== undefined) {
     // Other users of this machine can list processes.
     hideArgument(token);

@@ -10,6 +10,7 @@ export const clusterCommands = [
   defineEncryption,
   defineSnapshot,
   defineRecover,
+  defineUpgrade,
 ];
 
 function defineToken(program: AgentCommand, io: Io): void {
@@ -198,4 +199,31 @@ function defineRecover(program: AgentCommand, io: Io): void {
     .outputs("table", "json", "yaml")
     .examples("sudo agent recover", "sudo agent recover --yes --data-dir /srv/kubun")
     .runs(async (_words, options) => (await import("../commands/recover.ts")).recover(io, options));
+}
+
+function defineUpgrade(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "upgrade [release]",
+      "replace the program on all nodes, one after the other",
+      "Replace the program on all nodes, one after the other, while pods keep running. If a node does not come back " +
+        "healthy, all nodes go back. The release is a folder with SHA256SUMS, one program, or the URL of either. The " +
+        "cluster does the work: Ctrl-C only ends the display.",
+    )
+    .option("--sha256 <checksum>", "of the program, or of SHA256SUMS; a download needs it, except a folder by HTTPS")
+    .option("--dry-run", "check, and show the order of the nodes")
+    .repeatable("--without <node>", "leave this node out, and ignore its health; repeatable")
+    .option("--timeout <time>", "time for a node to become healthy (default: 40s)")
+    .option("--settle <time>", "how long it must stay healthy (default: 10s)")
+    .option("--no-wait", "return as soon as the upgrade has begun")
+    .option("--status", "follow the upgrade that is under way, or show the last one")
+    .option("--abort", "roll back the upgrade that is under way")
+    .option("-y, --yes", "do not ask")
+    .connected()
+    .examples(
+      "sudo agent upgrade dist/release --dry-run",
+      "sudo agent upgrade https://example.com/kubun/0.2.0",
+      "sudo agent upgrade --status",
+    )
+    .runs(async ([release], options) => (await import("../commands/upgrade.ts")).upgrade(io, release, options));
 }

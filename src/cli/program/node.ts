@@ -7,6 +7,7 @@ import type { AgentCommand } from "./command.ts";
 export const nodeCommands = [
   defineUp,
   defineJoin,
+  defineInstall,
   defineLeave,
   defineStatus,
   defineCheck,
@@ -14,6 +15,7 @@ export const nodeCommands = [
   defineKubeconfig,
   defineImage,
   defineReset,
+  defineUninstall,
   defineEnvtest,
 ];
 
@@ -77,6 +79,37 @@ function defineJoin(program: AgentCommand, io: Io): void {
       "sudo agent join 10.0.0.5:6443 --token kubun1.… --role worker --label disk=ssd",
     )
     .runs(async ([peer], options) => (await import("../commands/up.ts")).join(io, peer, options));
+}
+
+function defineInstall(program: AgentCommand, io: Io): void {
+  const command = program
+    .define(
+      "install",
+      "install a node as a service that starts at boot",
+      "Check this machine, copy this program to /usr/local/bin, save the flags in /etc/kubun/config.yaml, and start a " +
+        "node as the systemd service kubun. A second run changes only what differs; pods keep running.",
+    )
+    .option("--join <peer[:port]>", "join the cluster of this node, instead of founding one")
+    .option("--bin-dir <dir>", "folder for the program (default: /usr/local/bin)")
+    .option("--no-check", "install also if agent check finds a problem");
+  withNodeFlags(command, ["joining", "node", "addresses", "resources", "pods", "cluster", "store", "access", "audit"])
+    .examples("sudo dist/agent install", "sudo dist/agent install --join 10.0.0.5 --token-file token")
+    .runs(async (_words, options) => (await import("../commands/install.ts")).install(io, options));
+}
+
+function defineUninstall(program: AgentCommand, io: Io): void {
+  program
+    .define(
+      "uninstall",
+      "remove the service, the node and this program",
+      "Stop the service, end all containers, and remove the node with its data, the settings, the service and the " +
+        "program. On a terminal it asks first.",
+    )
+    .option("--keep-data", "keep the data directory and the settings")
+    .option("--force", "also if the node has not left its cluster")
+    .option("-y, --yes", "do not ask")
+    .examples("sudo agent uninstall", "sudo agent leave --yes && sudo agent uninstall --yes")
+    .runs(async (_words, options) => (await import("../commands/install.ts")).uninstall(io, options));
 }
 
 function defineLeave(program: AgentCommand, io: Io): void {

@@ -25,6 +25,12 @@ export const clusterPaths = {
   tokens: "/kubun/v1/tokens",
   /** GET, PATCH /<name>, DELETE /<name>, by administrators. */
   members: "/kubun/v1/members",
+  /** GET, POST, DELETE, by administrators: show, start and abort an upgrade. */
+  upgrade: "/kubun/v1/upgrade",
+  /** PUT /<sha256>, by administrators. GET /<sha256>, by nodes. */
+  upgradeBinaries: "/kubun/v1/upgrade/binaries",
+  /** POST, by nodes for themselves. */
+  upgradeReports: "/kubun/v1/upgrade/reports",
 } as const;
 
 /** What all nodes of a cluster must agree on. */
@@ -113,4 +119,6 @@ export interface ServerList {
   readonly servers: readonly ServerAddress[];
   /** Role of the requesting node, by its record. */
   readonly role: TokenRole;
+  /** An upgrade is under way, and the node shall ask for its order. */
+  readonly isUpgrading?: boolean;
 }

@@ -4,6 +4,7 @@ export { type DiskSpace, measureDiskUsage } from "./disk-usage.ts";
 export { watchDirectory } from "./inotify.ts";
 export * from "./mounts.ts";
 export * from "./namespaces.ts";
+export { notifyService } from "./notify-service.ts";
 export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";

@@ -1,0 +1,22 @@
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { testFolder } from "../../../test/support/test-folder.ts";
+import { mergeSettings } from "./install.ts";
+import { formatUnit, programOfUnit } from "./unit.ts";
+
+test("flags win over their file, and both over saved settings; paths become absolute, and no token is saved", () => {
+  const config = join(testFolder(), "config.yaml");
+  writeFileSync(config, "nodeName: file\nmaxPods: 5\ntoken: secret\n");
+  const saved = { nodeName: "saved", maxPods: 1, label: ["a=b"] };
+  const flags = { config, nodeName: "flag", label: [], dataDir: "data", tokenFile: "token" };
+  expect(mergeSettings(saved, flags)).toEqual({ ...saved, nodeName: "flag", maxPods: 5, dataDir: resolve("data") });
+});
+
+test.each(["/usr/local/bin/agent", '/opt/my "own" 100%/agent'])("the unit names the program %s", (program) => {
+  expect(programOfUnit(formatUnit({ program, command: "up", dataDirectory: "/data" }))).toBe(program);
+});
+
+test("a unit that another tool has written names no program to remove", () => {
+  expect(programOfUnit("[Service]\nExecStart=/bin/sh -c agent\n")).toBeUndefined();
+});

@@ -1,0 +1,164 @@
+/** `agent install`: makes this program a node that starts at boot. A second run changes only what differs. */
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { dumpYaml } from "../../api/index.ts";
+import { readConfigFile } from "../config/config-file.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { type NodeConfig, type NodeSettings, resolveConfig } from "../config/config.ts";
+import { nodeFlags, settingKey } from "../config/flags.ts";
+import { checkNodeFile, readNodeFile, writePrivate } from "../config/node-file.ts";
+import type { NodeFlag } from "../config/node-flag.ts";
+import { dataPaths } from "../config/paths.ts";
+import { askControl } from "../control/client.ts";
+import { agentCommand } from "../parts/runtime.ts";
+import { copyProgram, sha256OfFile } from "../upgrade/binaries.ts";
+import { hasSystemd, isServiceActive, readJournal, systemctl } from "./systemd.ts";
+import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit, unitName } from "./unit.ts";
+
+export interface InstallRequest {
+  /** The flags of `agent up` and `agent join`. They are added to those of an earlier installation. */
+  readonly settings: NodeSettings;
+  /** A node of the cluster to join. */
+  readonly peer?: string | undefined;
+  readonly token?: string | undefined;
+  /** Default: where it is installed, else /usr/local/bin. */
+  readonly binDirectory?: string | undefined;
+}
+
+export interface Installation {
+  readonly config: NodeConfig;
+  readonly program: string;
+  /** Absent unless the node has yet to join. */
+  readonly joining: { readonly peer: string; readonly token: string } | undefined;
+  readonly isNewNode: boolean;
+  /** The text of each file, by its path. */
+  readonly files: ReadonlyMap<string, string>;
+}
+
+/** Changes nothing. Throws ConfigError with what stands in the way. */
+export async function planInstallation(request: InstallRequest): Promise<Installation> {
+  if (process.getuid?.() !== 0) throw new ConfigError("the installation needs root; run this with sudo");
+  if (agentCommand().length > 1)
+    throw new ConfigError('install the compiled program: "npm run build" makes dist/agent');
+  if (!hasSystemd()) {
+    throw new ConfigError('this machine does not run systemd; let its own service manager start "agent up"');
+  }
+  const saved = existsSync(installedFiles.config) ? readConfigFile(installedFiles.config) : undefined;
+  const settings = mergeSettings(saved ?? {}, request.settings);
+  const config = resolveConfig(settings);
+  const paths = dataPaths(config.dataDirectory);
+  const node = readNodeFile(paths.node);
+  if (node) checkNodeFile(paths.node, node, config);
+  if (node?.cluster.isFounder && request.peer !== undefined) {
+    throw new ConfigError('this machine has a cluster of its own; to join another one, run "agent uninstall" first');
+  }
+  if (!(await isServiceActive()) && (await isAnswering(config))) {
+    throw new ConfigError(
+      `an agent runs on ${paths.root} outside of the service; stop it first: its pods keep running`,
+    );
+  }
+  const joining = node === undefined ? joiningOf(request) : undefined;
+  const installed = existsSync(installedFiles.unit) && programOfUnit(readFileSync(installedFiles.unit, "utf8"));
+  const program = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualProgram;
+  const command = joining || node?.cluster.isFounder === false ? "join" : "up";
+  const files = new Map<string, string>([
+    [installedFiles.unit, formatUnit({ program, command, dataDirectory: paths.root })],
+  ]);
+  // A file that is not written again keeps its comments.
+  if (!Bun.deepEquals(saved, settings)) files.set(installedFiles.config, formatSettings(settings));
+  return { config, program, joining, isNewNode: node === undefined, files };
+}
+
+const usualProgram = "/usr/local/bin/agent";
+
+function joiningOf({ peer, token }: InstallRequest): Installation["joining"] {
+  if (peer !== undefined && token !== undefined) return { peer, token };
+  if (peer === undefined && token === undefined) return undefined;
+  throw new ConfigError(
+    peer === undefined
+      ? "a token needs --join with the address of a node of the cluster"
+      : '--join needs --token-file or $KUBUN_TOKEN; print a token with "agent token create" on a node of the cluster',
+  );
+}
+
+/** The service does not start in this folder, so paths become absolute. No token is saved. */
+export function mergeSettings(saved: NodeSettings, { config: file, ...flags }: NodeSettings): NodeSettings {
+  const given = [file === undefined ? {} : readConfigFile(String(file)), flags];
+  const merged = { ...saved };
+  for (const flag of Object.values<NodeFlag>(nodeFlags)) {
+    const key = settingKey(flag);
+    const value = given.map((each) => each[key]).findLast((each) => each !== undefined && String(each) !== "");
+    if (value === undefined || flag === nodeFlags.token || flag === nodeFlags.tokenFile) continue;
+    const isPath = /<(file|dir)>$/.test(flag.flag) && typeof value === "string" && value !== "-";
+    merged[key] = isPath ? resolve(value) : value;
+  }
+  return merged;
+}
+
+const formatSettings = (settings: NodeSettings): string =>
+  '# The flags of "agent up --help" in camel case, such as "nodeName: m1". "systemctl restart kubun" applies changes.\n' +
+  (Object.keys(settings).length === 0 ? "" : dumpYaml(settings));
+
+/** Resolves with whether anything was changed. If a new node does not start, its service is switched off again. */
+export async function install(installation: Installation, onStep: (what: string) => void): Promise<boolean> {
+  const { config, program, isNewNode } = installation;
+  let isChanged = false;
+  if (!existsSync(program) || (await sha256OfFile(program)) !== (await sha256OfFile(process.execPath))) {
+    onStep(`copying the program to ${program}`);
+    mkdirSync(dirname(program), { recursive: true });
+    await copyProgram(process.execPath, program);
+    isChanged = true;
+  }
+  for (const [path, text] of installation.files) {
+    if (existsSync(path) && readFileSync(path, "utf8") === text) continue;
+    (path === installedFiles.unit ? writePublic : writePrivate)(path, text);
+    isChanged = true;
+  }
+  if (!isChanged && (await isServiceActive())) return false;
+  onStep(`starting ${unitName}`);
+  const startedMs = Date.now();
+  try {
+    await start(installation);
+    return true;
+  } catch (error) {
+    const output = await readJournal(startedMs);
+    if (isNewNode && !existsSync(dataPaths(config.dataDirectory).node)) await systemctl("disable", "--now", unitName);
+    const advice = 'Correct that, and run this command again. "journalctl -u kubun" shows the whole log.';
+    throw new ConfigError(`the node did not start:\n${output || String(error)}\n${advice}`, { cause: error });
+  }
+}
+
+const startMsMax = 120_000;
+
+async function start({ config, program, joining }: Installation): Promise<void> {
+  try {
+    if (joining) {
+      writePrivate(joinFiles.token, joining.token);
+      writePublic(joinFiles.override, formatJoinOverride(program, joining.peer));
+    }
+    await systemctl("daemon-reload");
+    await systemctl("enable", unitName);
+    await systemctl("restart", unitName);
+    // The service counts as started after a while also if it still waits for other servers.
+    for (const endMs = performance.now() + startMsMax; !(await isAnswering(config)); await Bun.sleep(200)) {
+      if (performance.now() > endMs || !(await isServiceActive())) throw new Error("the agent does not answer");
+    }
+  } finally {
+    if (joining) {
+      for (const path of Object.values(joinFiles)) rmSync(path, { force: true });
+      await systemctl("daemon-reload");
+    }
+  }
+}
+
+/** systemd warns about units that other users cannot read. */
+function writePublic(path: string, text: string): void {
+  writePrivate(path, text);
+  chmodSync(path, 0o644);
+}
+
+const isAnswering = ({ dataDirectory }: NodeConfig): Promise<boolean> =>
+  askControl({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").then(
+    () => true,
+    () => false,
+  );

@@ -1,0 +1,72 @@
+/** The systemd unit of a node, and where an installation keeps its files. */
+import { exitCodes } from "../supervision/exit-codes.ts";
+
+export const unitName = "kubun.service";
+
+export const installedFiles = {
+  unit: `/etc/systemd/system/${unitName}`,
+  config: "/etc/kubun/config.yaml",
+} as const;
+
+/** These exist only while a node joins. They are in memory, so the token never reaches a disk. */
+export const joinFiles = {
+  token: "/run/kubun/join-token",
+  override: `/run/systemd/system/${unitName}.d/join.conf`,
+} as const;
+
+export interface UnitOptions {
+  readonly program: string;
+  /** `up` or `join`. A node that has joined never says `up`, which would found a cluster on an empty disk. */
+  readonly command: "up" | "join";
+  readonly dataDirectory: string;
+}
+
+export function formatUnit({ program, command, dataDirectory }: UnitOptions): string {
+  return `# Written by "agent install". Settings of the node are in ${installedFiles.config}.
+# To change this unit, use "systemctl edit kubun".
+[Unit]
+Description=kubun, Kubernetes in one program
+Wants=network-online.target
+After=network-online.target docker.service containerd.service
+RequiresMountsFor=${quote(dataDirectory)}
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart=${commandLine(program, command)}
+# For HTTPS_PROXY and the keys of S3.
+EnvironmentFile=-/etc/kubun/environment
+SyslogIdentifier=kubun
+Restart=on-failure
+RestartSec=1
+# The cluster has removed this node.
+RestartPreventExitStatus=${exitCodes.removed}
+# Pods outlive the agent: only the agent itself is stopped, and it manages control groups itself.
+KillMode=process
+Delegate=yes
+OOMPolicy=continue
+LimitNOFILE=1048576
+LimitNPROC=infinity
+TasksMax=infinity
+
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+/** The first start of a node that joins needs a peer and a token. */
+export const formatJoinOverride = (program: string, peer: string): string =>
+  `[Service]\nExecStart=\nExecStart=${commandLine(program, "join", peer, "--token-file", joinFiles.token)}\n`;
+
+const commandLine = (...words: readonly string[]): string =>
+  [...words, "--config", installedFiles.config].map(quote).join(" ");
+
+/** The program that a unit of `formatUnit` starts. Undefined for other units. */
+export function programOfUnit(text: string): string | undefined {
+  const [, quoted, plain] = /^# Written by "agent install".*^ExecStart=(?:("[^\n]*?[^\\]")|(\S+)) /ms.exec(text) ?? [];
+  return plain ?? (quoted && (JSON.parse(quoted) as string).replaceAll("%%", "%"));
+}
+
+/** systemd.syntax(7). `%` begins a specifier. */
+const quote = (word: string): string =>
+  /^[\w/.:@[\]-]+$/.test(word) ? word : JSON.stringify(word).replaceAll("%", "%%");

@@ -1,0 +1,36 @@
+/** A leader task: moves an upgrade on, as plan.ts decides. */
+import { sleep, type World } from "../../lib/base/index.ts";
+import { type LeaderKey, txnAsLeader } from "../../store/mvcc/index.ts";
+import { type NodeSources, observeNodes } from "./nodes.ts";
+import { UpgradePlanner } from "./plan.ts";
+import { isUnderWay, readUpgrade, replaceUpgrade } from "./records.ts";
+
+export interface RolloutOptions extends NodeSources {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly leaderKey: LeaderKey;
+}
+
+const pauseMsMin = 200;
+
+/** Resolves when no upgrade is under way, or `signal` has aborted. */
+export async function rollOut(options: RolloutOptions, signal: AbortSignal): Promise<void> {
+  const { world, storage, leaderKey } = options;
+  const planner = new UpgradePlanner();
+  let pauseMs = pauseMsMin;
+  for (; !signal.aborted; await sleep(world.clock, pauseMs)) {
+    try {
+      const stored = await readUpgrade(storage);
+      const { upgrade } = stored;
+      if (!isUnderWay(upgrade)) return;
+      const nodes = await observeNodes(options, upgrade);
+      // Each round lists all Nodes.
+      pauseMs = Math.max(pauseMsMin, nodes.length);
+      const next = planner.next(upgrade, nodes, world.clock.monotonicMs());
+      if (signal.aborted || JSON.stringify(next) === JSON.stringify(upgrade)) continue;
+      await txnAsLeader(storage, replaceUpgrade(stored, next), leaderKey);
+      world.log.info(`upgrade: ${next.message}`, { phase: next.phase });
+    } catch (error) {
+      if (!signal.aborted) world.log.warn("the upgrade could not be continued; trying again", { error });
+    }
+  }
+}

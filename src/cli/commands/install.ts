@@ -1,0 +1,79 @@
+/** `agent install` and `agent uninstall`: a node as a service of systemd. */
+import {
+  dataPaths,
+  loadInstall,
+  loadUninstall,
+  type NodeConfig,
+  type NodeSettings,
+  readNodeFile,
+  resolveConfig,
+} from "../../app/index.ts";
+import { UsageError } from "../errors.ts";
+import { ownCommand } from "../own-command.ts";
+import { isConfirmed } from "../terminal/confirm.ts";
+import type { Io } from "../terminal/io.ts";
+import { withProgress } from "../terminal/progress.ts";
+import { readToken } from "./up.ts";
+
+export type InstallOptions = NodeSettings & {
+  readonly join?: string;
+  readonly binDir?: string;
+  /** False with `--no-check`. */
+  readonly check: boolean;
+};
+
+export async function install(io: Io, { join: peer, binDir, check, ...settings }: InstallOptions): Promise<number> {
+  const token = readToken(await resolveConfig(settings));
+  const installer = await loadInstall();
+  const installation = await installer.planInstallation({ settings, peer, token, binDirectory: binDir });
+  const { config, program, joining } = installation;
+  if (check && !(await isMachineFit(io, config, joining?.peer))) {
+    io.error("Nothing was installed. Correct what has failed, or pass --no-check.\n");
+    return 1;
+  }
+  const isChanged = await withProgress(io, "installing", ({ update }) => installer.install(installation, update));
+  const isWorker = readNodeFile(dataPaths(config.dataDirectory).node)?.cluster.role === "worker";
+  io.out(
+    `${isChanged ? "kubun is installed and runs" : "kubun is installed already, and runs"}. It starts at boot.\n` +
+      `  program      ${program}\n` +
+      `  settings     /etc/kubun/config.yaml\n` +
+      `  data         ${config.dataDirectory}\n` +
+      `  log          journalctl -u kubun\n` +
+      `Next:\n\n  sudo agent ${isWorker ? "status" : "get nodes"}\n\n`,
+  );
+  return 0;
+}
+
+async function isMachineFit(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
+  const flags = ["--data-dir", config.dataDirectory, "--port", String(config.apiPort), "--runtime", config.runtime];
+  const child = Bun.spawn([...ownCommand(), "check", "--machine", ...flags, ...(peer ? ["--join", peer] : [])]);
+  io.out(await child.stdout.text());
+  return (await child.exited) === 0;
+}
+
+export interface UninstallOptions {
+  readonly keepData?: boolean;
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+export async function uninstall(io: Io, { keepData = false, force, yes }: UninstallOptions): Promise<number> {
+  const installer = await loadUninstall();
+  const installed = installer.findInstalled();
+  const { program, dataDirectory, membership } = installed;
+  if (membership && !force) {
+    throw new UsageError(
+      `this node is in a cluster with ${membership.servers.join(", ")}; run "agent leave" first, which moves its pods ` +
+        "and its vote, or pass --force",
+    );
+  }
+  const effect = keepData ? "ends all containers" : `ends all containers, deletes all data in ${dataDirectory},`;
+  if (!yes && io.canAsk && !(await isConfirmed(io, `This ${effect} and removes kubun. Continue?`))) return 1;
+  await withProgress(io, "uninstalling", ({ update }) =>
+    installer.uninstall(installed, { keepData, onStep: (step) => update(`removing the ${step}`) }),
+  );
+  io.out(`The service, its containers and ${program} are gone. `);
+  io.out(keepData ? `Settings and ${dataDirectory} were kept.\n` : `So is ${dataDirectory}.\n`);
+  if (membership) io.out(`If the cluster lives on, run there: agent member remove ${membership.nodeName}\n`);
+  return 0;
+}

@@ -1,0 +1,102 @@
+/** An upgrade runs a program as root on every node. Only administrators may cause one, or choose its program. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { architecture, type UpgradeStatus } from "../../../src/app/index.ts";
+import { clusterPaths } from "../../../src/store/cluster/index.ts";
+import { Cluster, obstacle } from "../../e2e/harness.ts";
+import { ask } from "../../e2e/node-facts.ts";
+import { eventually } from "../../support/eventually.ts";
+import { AttackedCluster } from "./attacked-cluster.ts";
+import { fetchAs, joinAs, type Joined } from "./joining.ts";
+
+const { upgrade, upgradeBinaries, upgradeReports } = clusterPaths;
+/** JSON, so that it can be sent like any other body. It cannot be executed. */
+const content = "no program";
+const sha256 = Bun.SHA256.hash(JSON.stringify(content), "hex");
+const sizeBytes = JSON.stringify(content).length;
+const uploadPath = `${upgradeBinaries}/${sha256}?offset=0&size=${sizeBytes}`;
+const request = { binaries: [{ architecture, sha256, sizeBytes }], timeoutMs: 1000, settleMs: 0 };
+
+describe.skipIf(obstacle !== undefined)("an upgrade", () => {
+  const server = new Cluster(["--node-name", "n1", "--runtime", "simulated", "--disable", "proxy,dns"]);
+  let cluster: AttackedCluster;
+  let stolen: Joined;
+  let tenant: Awaited<ReturnType<AttackedCluster["createUser"]>>;
+
+  beforeAll(async () => {
+    await server.start();
+    cluster = await AttackedCluster.of(server);
+    stolen = await joinAs(cluster, (await server.cli(["token", "create", "--role", "worker"])).stdout.trim(), "stolen");
+    tenant = await cluster.createUser("tenant", "cluster-admin");
+  }, 120_000);
+  afterAll(() => server[Symbol.asyncDispose]());
+
+  const status = async () => (await ask(server, "GET", upgrade)).body as UpgradeStatus;
+
+  test.each<[string, string, { method: string; body?: unknown }]>([
+    ["started", upgrade, { method: "POST", body: request }],
+    ["aborted", upgrade, { method: "DELETE" }],
+    ["seen", upgrade, { method: "GET" }],
+    ["given a program", uploadPath, { method: "PUT", body: content }],
+  ])("cannot be %s by a node, by the administrator of a namespace, or without credentials", async (_, path, init) => {
+    for (const certificate of ["kubelet", "proxy", "dns"]) {
+      await cluster.refuses(403, () => fetchAs(cluster, stolen, path, { ...init, certificate }));
+    }
+    await cluster.refuses(403, () => tenant(path, init));
+    expect([401, 403]).toContain((await cluster.fetch(path, { method: init.method, keepalive: false })).status);
+    expect(existsSync(join(server.dataDirectory, "upgrade"))).toBe(false);
+  });
+
+  test("takes no reports from a tenant, and gives it no program", async () => {
+    await cluster.refuses(403, () => tenant(upgradeReports, { method: "POST", body: {} }));
+    await cluster.refuses(403, () => tenant(`${upgradeBinaries}/${sha256}?offset=0`));
+  });
+
+  test("gives a node no other file of the server", async () => {
+    for (const name of ["..%2F..%2Fpki%2Fca.key", "..%2Fstate.json", sha256]) {
+      expect((await fetchAs(cluster, stolen, `${upgradeBinaries}/${name}?offset=0`)).status).toBe(404);
+    }
+  });
+
+  test.each<[string, string, string, unknown, string]>([
+    ["a path for a checksum", "PUT", `${upgradeBinaries}/..%2Fnode.json?offset=0&size=1`, 1, "SHA-256"],
+    ["other bytes than the checksum says", "PUT", uploadPath, "NO PROGRAM", "does not have the checksum"],
+    ["a program that was not uploaded", "POST", upgrade, request, "was not uploaded"],
+    ["no program", "POST", upgrade, { ...request, binaries: [null] }, "needs architecture"],
+    ["an unknown node", "POST", upgrade, { ...request, without: ["n9"] }, 'no node "n9"'],
+    [
+      "only a program for another processor",
+      "POST",
+      upgrade,
+      { ...request, binaries: [{ architecture: "s390x", sha256, sizeBytes }] },
+      `no program for ${architecture}, the processor of n1`,
+    ],
+  ])("refuses %s, also from an administrator", async (_, method, path, body, message) => {
+    expect(await ask(server, method, path, body)).toMatchObject({
+      code: 400,
+      body: { message: expect.stringContaining(message) },
+    });
+  });
+
+  test("can be made to fail by a stolen node, but only in its own name and with plain text", async () => {
+    // With n1 left out, the upgrade waits for the stolen node.
+    expect((await ask(server, "PUT", uploadPath, content)).body).toEqual({ receivedBytes: sizeBytes });
+    const { body } = await ask(server, "POST", upgrade, { ...request, without: ["n1"] });
+    expect((await ask(server, "POST", upgrade, request)).code).toBe(409);
+    const problem = `\x1b]0;title\x07${"x".repeat(100_000)}`;
+    const report = { id: body.upgrade.id, name: "n1", runs: "old", wants: "new", problem };
+    expect((await fetchAs(cluster, stolen, upgradeReports, { method: "POST", body: { report } })).status).toBe(200);
+    await eventually("the upgrade has failed", async () => (await status()).upgrade?.phase === "failed");
+    expect((await status()).upgrade!.message).toMatch(/^stolen: {2}\]0;title x{490}; no node was changed$/);
+  });
+
+  test("restarts no node for a file that is no program", async () => {
+    await ask(server, "PUT", uploadPath, content);
+    expect((await ask(server, "POST", upgrade, { ...request, without: ["stolen"] })).code).toBe(201);
+    await eventually("the upgrade has failed", async () => (await status()).upgrade?.phase === "failed");
+    expect((await status()).upgrade!.message).toMatch(/^n1: the new program does not run here: .*no node was changed$/);
+    await eventually("the file is removed", async () => !existsSync(`${server.program}.new-on-n1`));
+    expect(server.output).not.toContain("upgrade: the node tries");
+  });
+});

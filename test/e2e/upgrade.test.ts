@@ -1,0 +1,200 @@
+/** `agent upgrade` on three servers and a worker with running pods, while a client writes. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { architecture, type UpgradeStatus } from "../../src/app/index.ts";
+import { sha256OfFile } from "../../src/app/upgrade/binaries.ts";
+import { Segment } from "../../src/lab/chaos/segment.ts";
+import { eventually } from "../support/eventually.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { agentPath, Cluster, obstacle, run } from "./harness.ts";
+import { busyboxImage, importBusybox } from "./images.ts";
+import { ask, monitors, pauses } from "./node-facts.ts";
+
+/** A slow machine must not make a node look broken. */
+const patient = ["--settle", "500ms", "--timeout", "5m"];
+const timeoutMs = 600_000;
+const configMaps = "/api/v1/namespaces/default/configmaps";
+
+describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
+  let segment: Segment;
+  let release = "";
+  const sha256 = { old: "", new: "" };
+  const nodes: Cluster[] = [];
+  const first = () => nodes[0]!;
+  const configOf = (node: Cluster) => join(dirname(node.program), "config.yaml");
+
+  beforeAll(async () => {
+    const folder = testFolder();
+    segment = new Segment(4);
+    for (const { name, inside } of segment.machines) {
+      const [program, config] = [join(folder, name, "agent"), join(folder, name, "config.yaml")];
+      mkdirSync(dirname(program));
+      copyFileSync(agentPath, program);
+      writeFileSync(config, "");
+      nodes.push(new Cluster(["--node-name", name, "--config", config], { bind: "0.0.0.0", wrap: inside, program }));
+    }
+    release = join(folder, "release");
+    mkdirSync(release);
+    // The same code with another checksum.
+    const next = join(release, `agent-linux-${architecture}`);
+    copyFileSync(agentPath, next);
+    appendFileSync(next, "next");
+    [sha256.old, sha256.new] = await Promise.all([sha256OfFile(agentPath), sha256OfFile(next)]);
+    writeFileSync(join(release, "SHA256SUMS"), `${sha256.new}  agent-linux-${architecture}\n`);
+
+    await first().start();
+    const token = async (...flags: string[]) => (await first().cli(["token", "create", ...flags])).stdout.trim();
+    const [ofServers, ofWorkers] = [await token("--uses", "2"), await token("--role", "worker")];
+    const peer = segment.machines[0]!.address;
+    await Promise.all(nodes.slice(1).map((node, at) => node.join(peer, at < 2 ? ofServers : ofWorkers)));
+    await Promise.all(nodes.map(importBusybox));
+    await first().must(["apply", "-f", "-"], { stdin: daemonSet });
+    await eventually("a pod runs on each node", async () => nodes.every((node) => monitors(node).length === 1), 90_000);
+    await eventually("three voters", async () => {
+      const members = (await ask(first(), "GET", "/kubun/v1/members")).body as { role: string }[];
+      return members.filter(({ role }) => role === "voter").length === 2;
+    });
+    await healthy();
+  }, 180_000);
+
+  afterAll(async () => {
+    for (const node of nodes.toReversed()) await node[Symbol.asyncDispose]();
+    segment?.[Symbol.dispose]();
+  }, 120_000);
+
+  const status = async () => (await ask(first(), "GET", "/kubun/v1/upgrade")).body as UpgradeStatus;
+  const healthy = () =>
+    eventually("all nodes are healthy", async () => (await status()).nodes.every(({ trouble }) => !trouble), 90_000);
+  const upgrade = (...words: string[]) =>
+    run(segment.machines[0]!.inside([agentPath, "upgrade", ...words]), {
+      env: { KUBECONFIG: first().kubeconfig },
+      timeoutMs,
+    });
+  const podProcesses = () => nodes.map((node) => [...pauses(node), ...monitors(node)].map(({ pid }) => pid));
+
+  /** Of each node: the program that runs with the pid of its start, and the installed one. */
+  async function expectProgram(expected: string): Promise<void> {
+    const paths = nodes.flatMap(({ agent, program }) => [`/proc/${agent!.pid}/exe`, program]);
+    expect(await Promise.all(paths.map(sha256OfFile))).toEqual(paths.map(() => expected));
+  }
+
+  test("a dry run shows the order, and a wrong checksum is refused", async () => {
+    const { code, stdout } = await upgrade(release, "--dry-run");
+    expect({ code, stdout }).toMatchObject({ code: 0, stdout: expect.stringContaining(sha256.new) });
+    expect([...stdout.matchAll(/^m\d +(\w+)/gm)].map(([, role]) => role)).toEqual([
+      ...["server", "server", "leader", "worker"],
+    ]);
+    expect((await upgrade(release, "--sha256", sha256.old)).stderr).toContain("it is damaged, or another file");
+    expect((await status()).upgrade).toBeUndefined();
+  });
+
+  test(
+    "if the new program crashes on one node, all nodes go back",
+    async () => {
+      const before = podProcesses();
+      // Only a program that starts reads the file, as if the new version had dropped this setting.
+      writeFileSync(configOf(nodes[2]!), "formerSetting: 1\n");
+      const { code, stderr } = await upgrade(release, ...patient, "--without", "m4");
+      writeFileSync(configOf(nodes[2]!), "");
+      expect(stderr).toContain("The upgrade was rolled back: all nodes run their old program");
+      expect(stderr).toMatch(/m3: the new program ended \(exit code 1\): .*unknown setting "formerSetting"/);
+      expect(code).toBe(1);
+      await expectProgram(sha256.old);
+      expect(podProcesses()).toEqual(before);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "all nodes get the new program although the command ends and the leader dies; pods and writes survive",
+    async () => {
+      await healthy();
+      const before = podProcesses();
+      const writer = startWriter();
+      try {
+        expect(await upgrade(release, ...patient, "--no-wait")).toMatchObject({ code: 0, stderr: "" });
+        await restartLeader();
+        const { code, stdout, stderr } = await eventually(
+          "the API answers",
+          async () => {
+            const result = await upgrade("--status");
+            return result.stdout !== "" && result;
+          },
+          timeoutMs,
+        );
+        expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
+        expect(stdout).toContain("The upgrade is complete: all nodes run the new program.");
+      } finally {
+        await writer.stop();
+      }
+      await expectProgram(sha256.new);
+      expect(podProcesses()).toEqual(before);
+      const names = await first().must(["get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"]);
+      expect(writer.written.length).toBeGreaterThan(10);
+      expect(names.split(" ")).toEqual(expect.arrayContaining(writer.written));
+      for (const pod of (await first().must(["get", "pods", "-o", "name"])).trim().split("\n")) {
+        expect(await eventually("exec", () => first().must(["exec", pod, "--", "echo", "hello"]))).toBe("hello\n");
+      }
+    },
+    timeoutMs,
+  );
+
+  test("afterwards each node has its previous program and nothing else, and shows no token", async () => {
+    for (const { program, dataDirectory, agent } of nodes) {
+      const folder = join(dataDirectory, "upgrade");
+      await eventually("the files are removed", async () => !existsSync(folder) || readdirSync(folder).length === 0);
+      expect(readdirSync(dirname(program)).sort()).toEqual(["agent", "config.yaml"]);
+      expect(await sha256OfFile(join(dataDirectory, "agent.previous"))).toBe(sha256.old);
+      expect(readFileSync(`/proc/${agent!.pid}/cmdline`, "utf8")).not.toContain("kubun1.");
+    }
+  });
+
+  /** Kills the leader while another server has its turn. */
+  async function restartLeader(): Promise<void> {
+    const name = await eventually(
+      "the first node has its turn",
+      async () => {
+        const { upgrade: present, nodes: all } = await status();
+        const leader = all.find(({ role }) => role === "leader")?.name;
+        return present?.step !== undefined && present.step.node !== leader && leader;
+      },
+      timeoutMs,
+      100,
+    );
+    const leader = nodes[segment.machines.findIndex((machine) => machine.name === name)]!;
+    await leader.crash();
+    // The processes of its parts end a moment later, and hold ports until then.
+    await eventually("the leader starts again", () => leader.start(), 120_000);
+  }
+
+  /** Creates ConfigMaps through all servers in turn. `written` has those that were acknowledged. */
+  function startWriter() {
+    const written: string[] = [];
+    let isStopped = false;
+    const writing = (async () => {
+      for (let count = 0; !isStopped; count++) {
+        const name = `write-${count}`;
+        const { code } = await ask(nodes[count % 3]!, "POST", configMaps, { metadata: { name } });
+        if (code === 201) written.push(name);
+        // About 20 writes a second leave processor time for the nodes.
+        await Bun.sleep(50);
+      }
+    })();
+    const stop = () => ((isStopped = true), writing);
+    return { written, stop };
+  }
+});
+
+const daemonSet = `
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: { name: sleeper }
+spec:
+  selector: { matchLabels: { app: sleeper } }
+  template:
+    metadata: { labels: { app: sleeper } }
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers: [{ name: sleeper, image: ${busyboxImage}, command: [sleep, "3600"] }]
+`;

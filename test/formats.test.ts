@@ -1,0 +1,80 @@
+/** The table of formats is the only source of their versions, the documentation agrees with it, and newer data is refused. */
+import { describe, expect, test } from "bun:test";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { kubernetesVersion } from "../src/app/index.ts";
+import { readNodeFile } from "../src/app/config/node-file.ts";
+import { versionObstacle } from "../src/app/upgrade/binaries.ts";
+import { readState } from "../src/app/upgrade/state.ts";
+import { decodeRecords, ringKey } from "../src/apiserver/encryption/key-records.ts";
+import { createSystemWorld } from "../src/lib/base/edge.ts";
+import { cidrOf, formats } from "../src/lib/base/index.ts";
+import { AddressPool } from "../src/node/network/edge/pool.ts";
+import { ImageStore } from "../src/node/runtime/images/edge/store.ts";
+import { clusterPaths, decodeRecord, encodeRecord } from "../src/store/cluster/index.ts";
+import type { KeyValue } from "../src/store/mvcc/index.ts";
+import { testFolder } from "./support/test-folder.ts";
+
+test("docs/upgrade.md lists every format with its versions", () => {
+  const rows = readFileSync("docs/upgrade.md", "utf8").matchAll(/^\| `(\w+)` +\| (\d+) +\| (\d+)(?:–(\d+))? /gm);
+  const listed = [...rows].map(([, name, writes, min, max = min]) => [name, ...[writes, min, max].map(Number)]);
+  expect(listed).toEqual(Object.entries(formats).map(([name, each]) => [name, ...Object.values(each)]));
+});
+
+test("the code takes every version from the table", () => {
+  const files = [...new Bun.Glob("src/{app,apiserver,node,store}/**/*.ts").scanSync()];
+  const sources = files.filter((file) => !file.endsWith(".test.ts")).map((file) => readFileSync(file, "utf8"));
+  const used = sources.flatMap((text) => [...text.matchAll(/\bformats\.(\w+)\.writes|refuseNewerFormat\("(\w+)"/g)]);
+  const names = new Set(["clusterApi", ...used.map(([, written, checked]) => written ?? checked)]);
+  expect(names).toEqual(new Set(Object.keys(formats)));
+  for (const path of Object.values(clusterPaths)) expect(path).toStartWith(`/kubun/v${formats.clusterApi.writes}/`);
+  const literals = /new PackedFormat.*, \d+\)|(?<!readonly )\bformat: \d/g;
+  expect(sources.flatMap((text) => text.match(literals) ?? [])).toEqual([]);
+});
+
+describe("a newer version is refused", () => {
+  const newer = { format: 99, version: 99 };
+  const world = createSystemWorld({ level: "error" });
+  const loadImages = (directory: string) => new ImageStore({ world, directory, inUse: () => new Set() }).load();
+
+  test.each<[string, (folder: string) => unknown]>([
+    ["node.json", (folder) => readNodeFile(join(folder, "node.json"))],
+    ["state.json", readState],
+    ["10.42.0.5", (folder) => new AddressPool(folder, [cidrOf("10.42.0.0/24")]).load()],
+    ["records/image.json", loadImages],
+  ])("in %s, and the file stays", (name, read) => {
+    const folder = testFolder();
+    const path = join(folder, name);
+    mkdirSync(join(folder, "records"));
+    writeFileSync(path, JSON.stringify(newer));
+    expect(() => read(folder)).toThrow(`${path} was written by a newer version of kubun (format 99;`);
+    expect(JSON.parse(readFileSync(path, "utf8"))).toEqual(newer);
+  });
+
+  test("in the store", () => {
+    const kv = { key: ringKey, value: encodeRecord(newer), modRevision: 1 };
+    expect(() => decodeRecord(kv as KeyValue)).toThrow("newer version");
+    expect(() => decodeRecords([kv])).toThrow("newer version");
+  });
+});
+
+describe("a program can take over", () => {
+  const same = { kubun: "9", commit: "", kubernetes: kubernetesVersion, formats };
+  const withLog = (writes: number, readsMin: number, readsMax: number) =>
+    versionObstacle({ ...same, formats: { ...formats, raftLog: { writes, readsMin, readsMax } } });
+
+  test("if it only learns to read a format, or brings a new one", () => {
+    expect(withLog(1, 1, 2)).toBeUndefined();
+    expect(versionObstacle({ ...same, formats: { ...formats, other: formats.backup } })).toBeUndefined();
+  });
+
+  test("unless one of the two cannot read the other", () => {
+    expect(withLog(2, 1, 2)).toStartWith("the running program cannot read raftLog version 2");
+    expect(withLog(2, 2, 2)).toStartWith("the new program cannot read raftLog version 1");
+  });
+
+  test("unless it skips a version of Kubernetes, or knows no upgrades", () => {
+    expect(versionObstacle({ ...same, kubernetes: "v1.99.0" })).toContain("more than one minor version");
+    expect(versionObstacle({ kubun: "0.0.1", commit: "", kubernetes: kubernetesVersion })).toContain("too old");
+  });
+});
