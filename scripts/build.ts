@@ -1,6 +1,7 @@
-/** Builds dist/agent: one file with Bun, all of kubun and its data. */
+/** Builds dist/agent: one file with Bun, all of kubun and its data. With `--release`: dist/release (release.ts). */
 import { existsSync, mkdirSync, statSync } from "node:fs";
 import { version } from "../package.json";
+import { buildRelease } from "./release.ts";
 import { run } from "./run.ts";
 import { buildSites, sitesFolder } from "./sites.ts";
 
@@ -8,30 +9,36 @@ const started = performance.now();
 mkdirSync("dist", { recursive: true });
 if (existsSync("scripts/build-descriptions.ts")) await must(["bun", "scripts/build-descriptions.ts"]);
 await buildSites();
-await must([
-  "bun",
-  "build",
-  "--compile",
-  "--bytecode",
-  // Each dynamic import is a chunk, so that a process loads only the code that it runs (decision 0077).
-  "--format=esm",
-  "--splitting",
-  "--minify-syntax",
-  "--minify-whitespace",
-  "--no-compile-autoload-dotenv",
-  "--no-compile-autoload-bunfig",
-  `--define=KUBUN_VERSION=${JSON.stringify(version)}`,
-  `--define=KUBUN_COMMIT=${JSON.stringify(await commit())}`,
-  `--asset=${sitesFolder}`,
-  "--outfile=dist/agent",
-  "cmd/agent/main.ts",
-  // Each thread needs its own entry file, see startThread.
-  "src/store/member/edge/consensus-worker.ts",
-  "src/store/history/archive/worker.ts",
-  "src/apiserver/edge/helper-worker.ts",
-]);
-const megabytes = (statSync("dist/agent").size / 1e6).toFixed(1);
-console.log(`dist/agent: ${megabytes} MB in ${((performance.now() - started) / 1000).toFixed(1)} s`);
+if (process.argv.includes("--release")) await buildRelease(compile);
+else await compile("dist/agent", []);
+
+async function compile(path: string, flags: readonly string[]): Promise<void> {
+  await must([
+    "bun",
+    "build",
+    "--compile",
+    "--bytecode",
+    // Each dynamic import is a chunk, so that a process loads only the code that it runs (decision 0077).
+    "--format=esm",
+    "--splitting",
+    "--minify-syntax",
+    "--minify-whitespace",
+    "--no-compile-autoload-dotenv",
+    "--no-compile-autoload-bunfig",
+    `--define=KUBUN_VERSION=${JSON.stringify(version)}`,
+    `--define=KUBUN_COMMIT=${JSON.stringify(await commit())}`,
+    `--asset=${sitesFolder}`,
+    ...flags,
+    `--outfile=${path}`,
+    "cmd/agent/main.ts",
+    // Each thread needs its own entry file, see startThread.
+    "src/store/member/edge/consensus-worker.ts",
+    "src/store/history/archive/worker.ts",
+    "src/apiserver/edge/helper-worker.ts",
+  ]);
+  const megabytes = (statSync(path).size / 1e6).toFixed(1);
+  console.log(`${path}: ${megabytes} MB in ${((performance.now() - started) / 1000).toFixed(1)} s`);
+}
 
 async function must(command: readonly string[]): Promise<void> {
   const { code, stdout, stderr } = await run(command);

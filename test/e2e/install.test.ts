@@ -1,0 +1,133 @@
+/** install.sh, `agent install` and `agent uninstall` with a real systemd. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { appendFileSync, copyFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { architecture } from "../../src/app/index.ts";
+import { sha256OfFile } from "../../src/app/upgrade/binaries.ts";
+import { eventually } from "../support/eventually.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { agentPath, Cluster, obstacle } from "./harness.ts";
+import { busyboxImage, busyboxTar } from "./images.ts";
+import { SystemdMachine } from "./systemd-machine.ts";
+
+const booted = obstacle === undefined ? await SystemdMachine.boot() : undefined;
+const timeoutMs = 400_000;
+
+describe.skipIf(booted === undefined)("a node as a service", () => {
+  const machine = booted!;
+  const folder = testFolder();
+  // The clock and the disk of the machine of the tests may be anything.
+  const install = (...flags: string[]) => machine.run("sh", join(folder, "install.sh"), "--no-check", ...flags);
+  const agent = (...words: string[]) => machine.must("agent", ...words);
+  const mainPid = () => machine.must("systemctl", "show", "--property=MainPID", "--value", "kubun");
+  /** Pids of the containers. */
+  const sleepers = async () =>
+    (await machine.run("sh", "-c", "grep -lax sleep /proc/[0-9]*/comm; true")).stdout.split("\n").filter(Boolean);
+
+  beforeAll(async () => {
+    const name = `agent-linux-${architecture}`;
+    copyFileSync("scripts/install.sh", join(folder, "install.sh"));
+    symlinkSync(agentPath, join(folder, name));
+    writeFileSync(join(folder, "SHA256SUMS"), `${await sha256OfFile(agentPath)}  ${name}\n`);
+  });
+  afterAll(() => machine.switchOff(), timeoutMs);
+
+  test(
+    "the first node is installed with one command, and a second run changes nothing",
+    async () => {
+      const flags = ["--node-name", "m1", "--bind", "127.0.0.1"];
+      expect(await install(...flags)).toMatchObject({ code: 0, stderr: "" });
+      expect(await agent("get", "namespaces")).toContain("kube-system");
+      const pid = await mainPid();
+      for (const again of [flags, []]) expect((await install(...again)).stdout).toContain("installed already");
+      expect(await mainPid()).toBe(pid);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "pods survive a stop, a restart, a crash and an upgrade",
+    async () => {
+      writeFileSync(join(folder, "busybox.tar"), await busyboxTar());
+      writeFileSync(join(folder, "pod.json"), JSON.stringify(pod));
+      await agent("image", "import", join(folder, "busybox.tar"), "--name", busyboxImage);
+      await eventually("the pod is accepted", () => agent("apply", "-f", join(folder, "pod.json")));
+      await agent("wait", "--for=condition=Ready", "pod/sleeper", "--timeout=2m");
+      const before = await sleepers();
+      expect(before).toHaveLength(1);
+
+      await machine.must("systemctl", "stop", "kubun");
+      expect(await sleepers()).toEqual(before);
+      await machine.must("systemctl", "restart", "kubun");
+      // systemctl has waited until the node was ready.
+      expect(await agent("get", "pods")).toContain("sleeper");
+      await machine.must("systemctl", "kill", "--kill-who=main", "--signal=KILL", "kubun");
+      await eventually("the node runs again", () => agent("exec", "sleeper", "--", "true"), 120_000, 250);
+
+      const [pid, next] = [await mainPid(), join(folder, "next")];
+      copyFileSync(agentPath, next);
+      appendFileSync(next, "next");
+      await eventually("the node is ready", () => agent("upgrade", next, "--dry-run"), 120_000, 250);
+      expect(await agent("upgrade", next, "--settle=0s", "--timeout=4m")).toContain("The upgrade is complete");
+      await machine.must("cmp", next, "/usr/local/bin/agent");
+      expect(await mainPid()).toBe(pid);
+      expect(await sleepers()).toEqual(before);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "the node and its pods start at boot",
+    async () => {
+      await machine.reboot();
+      await eventually("the pod runs again", async () => (await sleepers()).length === 1, 240_000, 250);
+    },
+    timeoutMs,
+  );
+
+  test(
+    "uninstalling leaves nothing",
+    async () => {
+      await agent("uninstall");
+      expect(await sleepers()).toEqual([]);
+      const places = ["/etc/kubun", "/etc/systemd/system", "/usr/local/bin", "/var/lib/kubun"];
+      const { stdout } = await machine.run("find", ...places, "-name", "*kubun*", "-o", "-name", "agent*");
+      expect(stdout).toBe("");
+    },
+    timeoutMs,
+  );
+
+  test(
+    "a further node joins; a wrong token is explained, and the right one is kept nowhere",
+    async () => {
+      const simulated = ["--runtime", "simulated", "--disable", "proxy,dns"];
+      await using founder = new Cluster(["--node-name", "n1", ...simulated], { bind: "127.0.0.2" });
+      await founder.start();
+      const token = (await founder.cli(["token", "create"])).stdout.trim();
+      const file = join(folder, "token");
+      const flags = ["--join", "127.0.0.2", "--token-file", file, "--bind", "127.0.0.1", ...simulated];
+
+      writeFileSync(file, `${token.slice(0, -8)}AAAAAAAA`);
+      expect(await install(...flags)).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/did not start:\n.*token/),
+      });
+      expect((await machine.run("systemctl", "is-enabled", "kubun")).stdout).toBe("disabled\n");
+
+      writeFileSync(file, token);
+      expect(await install(...flags, "--node-name", "n2")).toMatchObject({ code: 0, stderr: "" });
+      const everywhere =
+        "/etc/kubun /etc/systemd /run/kubun /run/systemd /run/log /proc/[0-9]*/cmdline /proc/[0-9]*/environ";
+      expect((await machine.run("sh", "-c", `grep -rlsF -D skip -f ${file} ${everywhere}`)).stdout).toBe("");
+      await machine.must("systemctl", "restart", "kubun");
+      expect(await agent("member", "list")).toMatch(/n1 .*\nn2 /);
+      expect((await machine.run("agent", "uninstall")).stderr).toContain('run "agent leave" first');
+    },
+    timeoutMs,
+  );
+});
+
+const pod = {
+  ...{ apiVersion: "v1", kind: "Pod", metadata: { name: "sleeper" } },
+  spec: { containers: [{ name: "sleeper", image: busyboxImage, command: ["sleep", "3600"] }] },
+};

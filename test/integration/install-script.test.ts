@@ -1,0 +1,101 @@
+/** Where install.sh and `agent upgrade` take a program from, and which ones they refuse. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { run } from "../../scripts/run.ts";
+import { architecture } from "../../src/app/index.ts";
+import { readRelease } from "../../src/cli/arguments/release.ts";
+import { testFolder } from "../support/test-folder.ts";
+
+const root = testFolder();
+const server = Bun.serve({
+  hostname: "127.0.0.1",
+  port: 0,
+  async fetch(request) {
+    const file = Bun.file(join(root, new URL(request.url).pathname));
+    return (await file.exists()) ? new Response(file) : new Response(null, { status: 404 });
+  },
+});
+afterAll(() => server.stop(true));
+
+const sumOf = (content: string | Uint8Array): string => Bun.SHA256.hash(content, "hex");
+
+/** A release with these programs, by their processor. `sha256` is that of its SHA256SUMS. */
+function makeRelease(name: string, programs: Readonly<Record<string, string | Uint8Array>>) {
+  const folder = join(root, name);
+  mkdirSync(folder);
+  const entries = Object.entries(programs).map(
+    ([processor, content]) => [`agent-linux-${processor}`, content] as const,
+  );
+  for (const [file, content] of entries) writeFileSync(join(folder, file), content);
+  const sums = entries.map(([file, content]) => `${sumOf(content)}  ${file}\n`).join("");
+  writeFileSync(join(folder, "SHA256SUMS"), sums);
+  return { folder, url: `${server.url.origin}/${name}`, sha256: sumOf(sums) };
+}
+
+describe("install.sh", () => {
+  const echo = "#!/bin/sh\nprintf '[%s]' \"$@\"\n";
+  const good = makeRelease("script", { s390x: "other", [architecture]: echo });
+  const damaged = makeRelease("damaged", { [architecture]: echo });
+  writeFileSync(join(damaged.folder, `agent-linux-${architecture}`), `${echo}#`);
+  const program = join(good.folder, `agent-linux-${architecture}`);
+  const install = (...words: string[]) =>
+    run(["sh", "scripts/install.sh", ...words], { env: { TMPDIR: root, no_proxy: "127.0.0.1" } });
+
+  test("passes all other flags on, unchanged", async () => {
+    const { stdout } = await install("--label", "a=b c", `--from=${good.folder}/`, "*", "--sha256", good.sha256, "");
+    expect(stdout).toBe("[install][--label][a=b c][*][]");
+  });
+
+  test("takes a single program", async () => {
+    expect((await install("--from", program, "--sha256", sumOf(echo))).stdout).toBe("[install]");
+  });
+
+  test.skipIf(Bun.which("curl") === null)("downloads a release", async () => {
+    expect((await install("--from", good.url, "--sha256", good.sha256)).stdout).toBe("[install]");
+    expect((await install("--from", `${good.url}x`, "--sha256", good.sha256)).stderr).toContain("cannot be read");
+  });
+
+  test.each([
+    ["it is damaged", ["--from", damaged.folder]],
+    ["SHA256SUMS has the checksum", ["--from", good.folder, "--sha256", sumOf("")]],
+    ["or another file", ["--from", program, "--sha256", sumOf("")]],
+    ["HTTP does not protect", ["--from", good.url]],
+    ["does not list", ["--from", makeRelease("foreign", { s390x: echo }).folder]],
+    ["does not run here", ["--from", makeRelease("failing", { [architecture]: "#!/bin/sh\nexit 1\n" }).folder]],
+    ["is no release", []],
+    ["needs a value", ["--from"]],
+    ["use --token-file", ["--from", good.folder, "--token", "secret"]],
+  ])("installs nothing, and says: %s", async (message, words) => {
+    expect(await install(...words)).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining(message) });
+  });
+});
+
+describe("the release of agent upgrade", () => {
+  const elf = (machine: number) => Uint8Array.of(0x7f, ...Buffer.from("ELF"), ...new Uint8Array(14), machine, 0);
+  const both = makeRelease("both", { amd64: elf(62), arm64: elf(183) });
+  const programUrl = `${both.url}/agent-linux-arm64`;
+  const read = async (release: string, sha256?: string, architectures?: ReadonlySet<string>) => {
+    const rest = { folder: testFolder(), signal: new AbortController().signal, onProgress: () => undefined };
+    return (await readRelease(release, { sha256, architectures, ...rest })).map((binary) => binary.architecture);
+  };
+
+  test("has the programs that the nodes need", async () => {
+    expect(await read(both.folder)).toEqual(["amd64", "arm64"]);
+    expect(await read(`${both.url}/`, both.sha256, new Set(["arm64"]))).toEqual(["arm64"]);
+    expect(await read(programUrl, sumOf(elf(183)))).toEqual(["arm64"]);
+  });
+
+  test.each<[string, string, string | undefined]>([
+    ["HTTP does not protect", both.url, undefined],
+    ["pass --sha256 with the checksum of the program", programUrl, undefined],
+    ["it is damaged", programUrl, both.sha256],
+    ["SHA256SUMS has the checksum", both.url, sumOf("")],
+    ["HTTP 404", `${both.url}/none`, both.sha256],
+    ["is no Linux program", "package.json", undefined],
+    ["is no release", root, undefined],
+    ["does not exist", join(root, "none"), undefined],
+  ])("is refused: %s", async (message, release, sha256) => {
+    await expect(read(release, sha256)).rejects.toThrow(message);
+  });
+});
