@@ -20,8 +20,8 @@ export interface Answer {
   readonly body: Loose;
 }
 
-/** One request as the administrator, on a new connection. Never rejects. */
-export async function ask(cluster: Cluster, method: string, path: string, body?: unknown): Promise<Answer> {
+/** One request as the administrator, on a new connection. Never rejects. `url` replaces that of the kubeconfig. */
+export async function ask(cluster: Endpoint, method: string, path: string, body?: unknown): Promise<Answer> {
   const { url, tls } = credentials(cluster);
   const isPatch = method === "PATCH";
   try {
@@ -62,14 +62,16 @@ export async function list(cluster: Cluster, path: string): Promise<Loose[]> {
 
 export const pods = "/api/v1/namespaces/default/pods";
 
-function credentials({ kubeconfig }: Cluster) {
+type Endpoint = Pick<Cluster, "kubeconfig"> & { readonly url?: string };
+
+function credentials({ kubeconfig, url }: Endpoint) {
   const [config] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as Loose[];
   const text = (base64: string) => Buffer.from(base64, "base64").toString();
   const [{ cluster }] = config.clusters;
   const [{ user }] = config.users;
   const ca = text(cluster["certificate-authority-data"]);
   const tls = { ca, cert: text(user["client-certificate-data"]), key: text(user["client-key-data"]) };
-  return { url: cluster.server as string, tls };
+  return { url: url ?? (cluster.server as string), tls };
 }
 
 export interface Process {

@@ -22,6 +22,10 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
   const sha256 = { old: "", new: "" };
   const nodes: Cluster[] = [];
   const first = () => nodes[0]!;
+  const server = (at: number) => ({
+    kubeconfig: first().kubeconfig,
+    url: `https://${segment.machines[at]!.address}:6443`,
+  });
   const configOf = (node: Cluster) => join(dirname(node.program), "config.yaml");
 
   beforeAll(async () => {
@@ -52,7 +56,7 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
     await first().must(["apply", "-f", "-"], { stdin: daemonSet });
     await eventually("a pod runs on each node", async () => nodes.every((node) => monitors(node).length === 1), 90_000);
     await eventually("three voters", async () => {
-      const members = (await ask(first(), "GET", "/kubun/v1/members")).body as { role: string }[];
+      const members = (await ask(server(0), "GET", "/kubun/v1/members")).body as { role: string }[];
       return members.filter(({ role }) => role === "voter").length === 2;
     });
     await healthy();
@@ -63,7 +67,7 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
     segment?.[Symbol.dispose]();
   }, 120_000);
 
-  const status = async () => (await ask(first(), "GET", "/kubun/v1/upgrade")).body as UpgradeStatus;
+  const status = async () => (await ask(server(0), "GET", "/kubun/v1/upgrade")).body as UpgradeStatus;
   const healthy = () =>
     eventually("all nodes are healthy", async () => (await status()).nodes.every(({ trouble }) => !trouble), 90_000);
   const upgrade = (...words: string[]) =>
@@ -175,7 +179,7 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
     const writing = (async () => {
       for (let count = 0; !isStopped; count++) {
         const name = `write-${count}`;
-        const { code } = await ask(nodes[count % 3]!, "POST", configMaps, { metadata: { name } });
+        const { code } = await ask(server(count % 3), "POST", configMaps, { metadata: { name } });
         if (code === 201) written.push(name);
         // About 20 writes a second leave processor time for the nodes.
         await Bun.sleep(50);
