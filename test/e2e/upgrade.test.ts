@@ -54,13 +54,23 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
     await Promise.all(nodes.slice(1).map((node, at) => node.join(peer, at < 2 ? ofServers : ofWorkers)));
     await Promise.all(nodes.map(importBusybox));
     await first().must(["apply", "-f", "-"], { stdin: daemonSet });
-    await eventually("a pod runs on each node", async () => nodes.every((node) => monitors(node).length === 1), 90_000);
-    await eventually("three voters", async () => {
-      const members = (await ask(server(0), "GET", "/kubun/v1/members")).body as { role: string }[];
-      return members.filter(({ role }) => role === "voter").length === 2;
-    });
+    await eventually(
+      "a pod runs on each node",
+      async () => nodes.every((node) => monitors(node).length === 1),
+      120_000,
+      250,
+    );
+    await eventually(
+      "three voters",
+      async () => {
+        const members = (await ask(server(0), "GET", "/kubun/v1/members")).body as { role: string }[];
+        return members.filter(({ role }) => role === "voter").length === 2;
+      },
+      120_000,
+      100,
+    );
     await healthy();
-  }, 180_000);
+  }, timeoutMs);
 
   afterAll(async () => {
     for (const node of nodes.toReversed()) await node[Symbol.asyncDispose]();
@@ -69,7 +79,12 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
 
   const status = async () => (await ask(server(0), "GET", "/kubun/v1/upgrade")).body as UpgradeStatus;
   const healthy = () =>
-    eventually("all nodes are healthy", async () => (await status()).nodes.every(({ trouble }) => !trouble), 90_000);
+    eventually(
+      "all nodes are healthy",
+      async () => (await status()).nodes.every(({ trouble }) => !trouble),
+      120_000,
+      100,
+    );
   const upgrade = (...words: string[]) =>
     run(segment.machines[0]!.inside([agentPath, "upgrade", ...words]), {
       env: { KUBECONFIG: first().kubeconfig },

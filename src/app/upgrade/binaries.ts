@@ -1,5 +1,5 @@
 /** Programs of kubun as files: their checksums, their transfer in pieces, and what they say about themselves. */
-import { constants, createReadStream, existsSync, statSync } from "node:fs";
+import { constants, existsSync, statSync } from "node:fs";
 import { appendFile, chmod, copyFile, mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { kubernetesRelease } from "../../api/index.ts";
@@ -11,8 +11,13 @@ export const pieceBytes = 2 * 1024 * 1024;
 
 export async function sha256OfFile(path: string): Promise<string> {
   const hasher = new Bun.CryptoHasher("sha256");
-  for await (const chunk of createReadStream(path, { highWaterMark: pieceBytes })) hasher.update(chunk as Buffer);
-  return hasher.digest("hex");
+  const buffer = new Uint8Array(pieceBytes);
+  await using file = await open(path);
+  for (;;) {
+    const { bytesRead } = await file.read(buffer);
+    if (bytesRead === 0) return hasher.digest("hex");
+    hasher.update(buffer.subarray(0, bytesRead));
+  }
 }
 
 export const readPiece = (path: string, offset: number): Promise<Uint8Array<ArrayBuffer>> =>

@@ -114,15 +114,20 @@ async function describeBinary(binary: LocalBinary): Promise<string> {
 }
 
 async function upload(client: Client, { path, sha256, sizeBytes }: LocalBinary, { update }: Progress): Promise<void> {
-  const { readPiece } = await loadUpgrade();
-  for (let offset = 0; offset < sizeBytes;) {
+  const { pieceBytes, readPiece } = await loadUpgrade();
+  for (let offset = 0, jumps = 0; offset < sizeBytes;) {
     update(`sending the program: ${Math.round((100 * offset) / sizeBytes)} %`);
     const response = await client.raw(`${upgradePath}/binaries/${sha256}?offset=${offset}&size=${sizeBytes}`, {
       method: "PUT",
       headers: { "Content-Type": "application/octet-stream" },
       body: await readPiece(path, offset),
     });
-    offset = ((await response.json()) as { readonly receivedBytes: number }).receivedBytes;
+    const { receivedBytes } = (await response.json()) as { readonly receivedBytes: number };
+    // The first answer may tell of an earlier upload.
+    if (receivedBytes !== Math.min(offset + pieceBytes, sizeBytes) && ++jumps > 5) {
+      throw new UsageError("the pieces of the program reach different servers; choose one server with --context");
+    }
+    offset = receivedBytes;
   }
 }
 
