@@ -32,6 +32,13 @@ describe.skipIf(booted === undefined)("a node as a service", () => {
   });
   afterAll(() => machine.switchOff(), timeoutMs);
 
+  test("a machine that is not fit gets the reason, and nothing is installed", async () => {
+    using _taken = Bun.listen({ hostname: "127.0.0.1", port: 6443, socket: { data() {} } });
+    const { code, stdout } = await machine.run("sh", join(folder, "install.sh"), "--bind", "127.0.0.1");
+    expect({ code, stdout }).toEqual({ code: 1, stdout: expect.stringMatching(/FAILED .*6443/) });
+    expect(await machine.must("ls", "/usr/local/bin")).toBe("");
+  });
+
   test(
     "the first node is installed with one command, and a second run changes nothing",
     async () => {

@@ -77,7 +77,7 @@ async function ofMachine(options: CheckOptions) {
 /** Of more nodes, only those with a finding are listed. */
 const nodesShownMax = 3;
 
-function formatFindings(findings: readonly ClusterFinding[]): string {
+export function formatFindings(findings: readonly ClusterFinding[]): string {
   const byNode = Map.groupBy(findings, ({ node }) => node);
   const isBrief = byNode.size > nodesShownMax + 1;
   const parts = Array.from(byNode, ([node, all]) => {

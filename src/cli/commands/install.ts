@@ -1,5 +1,6 @@
 /** `agent install` and `agent uninstall`: a node as a service of systemd. */
 import {
+  checkMachine,
   dataPaths,
   loadInstall,
   loadUninstall,
@@ -9,10 +10,10 @@ import {
   resolveConfig,
 } from "../../app/index.ts";
 import { UsageError } from "../errors.ts";
-import { ownCommand } from "../own-command.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";
+import { formatFindings } from "./check.ts";
 import { readToken } from "./up.ts";
 
 export type InstallOptions = NodeSettings & {
@@ -45,10 +46,9 @@ export async function install(io: Io, { join: peer, binDir, check, ...settings }
 }
 
 async function isMachineFit(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
-  const flags = ["--data-dir", config.dataDirectory, "--port", String(config.apiPort), "--runtime", config.runtime];
-  const child = Bun.spawn([...ownCommand(), "check", "--machine", ...flags, ...(peer ? ["--join", peer] : [])]);
-  io.out(await child.stdout.text());
-  return (await child.exited) === 0;
+  const findings = await withProgress(io, "checking this machine", () => checkMachine(config, peer));
+  io.out(`${formatFindings(findings)}\n`);
+  return findings.every(({ status }) => status !== "failed");
 }
 
 export interface UninstallOptions {
