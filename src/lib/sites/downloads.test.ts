@@ -7,7 +7,7 @@ const body = new Blob([text]);
 test.each([text, ""])("a body arrives whole, in chunks (%#)", async (content) => {
   const chunks = await Array.fromAsync(new Downloads(1).stream(new Blob([content])));
   expect(Buffer.concat(chunks).toString()).toBe(content);
-  expect(chunks.filter((chunk) => chunk.length > 16_384)).toEqual([]);
+  expect(chunks.filter((chunk) => chunk.length > 4096)).toEqual([]);
 });
 
 test("with too many downloads, the one that has waited longest for its client ends", async () => {

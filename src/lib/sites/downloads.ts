@@ -2,7 +2,7 @@
  * Sends bodies to clients that may never read them. Bun copies a whole body for each response, so 2,000 requests for a
  * file of 400 kB took 900 MB. Here a response holds one chunk, and the number of responses is limited.
  */
-const chunkBytes = 16 * 1024;
+const chunkBytes = 4096;
 
 export class Downloads {
   readonly #max: number;
