@@ -115,6 +115,7 @@ describe("reading", () => {
 
   test.each([
     ["web-6d4b75cb6d-x7k2p  1/1  Running  4s", "web-79c5b7d8f-bq9zt 1/1 Running 2m5s", true],
+    ["web-6d4b75cb6d-x7k2p 8f14b7c02e9d3a61 5e0c7a11", "web-5674568944-2456s 2026122500e9d3a6 1234567d", true],
     ["web 1/1 Running", "web 0/1 Running", false],
     ["ready after 700 ms at 10.0.0.5", "ready after 1.2 s at 127.0.0.1", true],
     ["NAME\n…\nlast", "NAME\na\nb\nlast\n", true],

@@ -13,8 +13,10 @@ done
 mount -n --rbind "$folder" /mnt
 for path in /tmp /srv /var/lib /var/log; do mount -n --bind "/mnt$path" "$path"; done
 mount -n -t tmpfs run /run
-mkdir /run/.etc /run/.etc-work
-mount -n -t overlay -o lowerdir=/etc,upperdir=/run/.etc,workdir=/run/.etc-work etc /etc
+for path in /etc /usr/local; do
+  mkdir -p "/run/changes$path" "/run/work$path"
+  mount -n -t overlay -o "lowerdir=$path,upperdir=/run/changes$path,workdir=/run/work$path" overlay "$path"
+done
 export HOME=/mnt/home PATH=/mnt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 cd
 busybox hostname m1

@@ -60,8 +60,11 @@ const startsNode = (command: string): boolean =>
 
 const lookingWords = /^(get|describe|logs|top|events|status|plan|history|list|show|explain|check|can-i)$/;
 
+/** `deploy` changes nothing the second time, and its output tells whether the address answers by now. */
 function onlyLooks(command: string, shown: string): boolean {
   const [program, ...words] = invocationsOf(command)[0] ?? [];
   if (program !== "agent" && program !== "kubectl") return program === "curl" || program === "jq";
-  return words.slice(0, 3).some((word) => lookingWords.test(word)) || (words[0] === "exec" && shown !== "");
+  return (
+    words.slice(0, 3).some((word) => lookingWords.test(word)) || (shown !== "" && /^(exec|deploy)$/.test(words[0]!))
+  );
 }

@@ -2,10 +2,10 @@
 
 /** What differs from run to run. Each pattern is replaced in both texts, in this order. */
 const varying: readonly (readonly [pattern: RegExp, name: string])[] = [
-  [/\d{4}-?\d\d-?\d\d(T[\d:.]+Z)?|\b\d\d:\d\d:\d\d\b/g, "<time>"],
+  [/\b(\d{4}-\d\d-\d\d(T[\d:.]+Z)?|\d{8}T\d{6}Z|\d\d:\d\d:\d\d)\b/g, "<time>"],
   [/\b\d+\.\d+\.\d+\.\d+\b/g, "<address>"],
   // The alphabet of generated names has no vowels.
-  [/(-[bcdfghj-np-tv-xz24-9]{6,10})?-[bcdfghj-np-tv-xz24-9]{5}\b/g, "-<suffix>"],
+  [/(-[bcdfghj-np-tv-xz24-9]{2,10})?-[bcdfghj-np-tv-xz24-9]{5}\b/g, "-<suffix>"],
   [/\b[\da-f]{8,}(-[\da-f]{4,})*\b/g, "<number>"],
   [/\b(\d+(\.\d+)? ?(ms|[smhd]))+\b/g, "<duration>"],
   [/\b\d+(\.\d+)? ?([kKMG]i?B?|B)\b/g, "<size>"],
@@ -23,7 +23,4 @@ export function isShownOutput(shown: string, real: string): boolean {
 }
 
 const normalize = (text: string): string =>
-  varying
-    .reduce((before, [pattern, name]) => before.replace(pattern, name), text)
-    .replace(/\s+/g, " ")
-    .trim();
+  varying.reduce((before, [pattern, name]) => before.replace(pattern, name), text.replace(/\s+/g, " ").trim());

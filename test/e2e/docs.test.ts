@@ -2,9 +2,10 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { cachedTool } from "../../scripts/tools.ts";
 import { Semaphore } from "../../src/lib/base/index.ts";
+import { kernelHas } from "../../src/lib/netlink/index.ts";
 import { Machine, type MachineOptions } from "../docs/machine.ts";
 import { manifestsOf } from "../docs/manifests.ts";
-import { hasCommands, invocationsOf, isRun, pages, stepsOf, type TestedPage } from "../docs/pages.ts";
+import { hasCommands, invocationsOf, isRun, pages as allPages, stepsOf, type TestedPage } from "../docs/pages.ts";
 import { followPage } from "../docs/reader.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, kubectlPath, obstacle } from "./harness.ts";
@@ -13,9 +14,13 @@ import { busyboxTar } from "./images.ts";
 const etcdctl = cachedTool("etcdctl");
 /** Programs that pages use and that a machine may lack. */
 const present: Readonly<Record<string, boolean>> = {
-  ...Object.fromEntries(["curl", "jq", "openssl", "docker"].map((name) => [name, Bun.which(name) !== null])),
+  ...Object.fromEntries(["curl", "jq", "openssl"].map((name) => [name, Bun.which(name) !== null])),
+  docker: Bun.which("docker") !== null && Bun.which("dockerd") !== null,
   etcdctl: etcdctl !== undefined,
 };
+const hasIpv6 = kernelHas("IPv6");
+const pages = allPages.filter(({ file }) => hasIpv6 || file !== "docs/ipv6.md");
+if (!hasIpv6) console.log("docs/ipv6.md skipped: this kernel lacks IPv6");
 const machines = new Semaphore(3);
 /** Includes the wait for a free machine. */
 const timeoutMs = 900_000;
@@ -65,7 +70,9 @@ describe.skipIf(obstacle !== undefined)("the documentation", () => {
 
   async function checkManifests(): Promise<void> {
     await using machine = new Machine(options);
-    expect(await machine.startNode("agent up --pod-cidr 10.42.0.0/16,fd00:42::/56")).toMatchObject({ code: 0 });
+    expect(await machine.startNode(`agent up --pod-cidr 10.42.0.0/16${hasIpv6 ? ",fd00:42::/56" : ""}`)).toMatchObject({
+      code: 0,
+    });
     await machine.run("export KUBECONFIG=/var/lib/kubun/admin.kubeconfig");
     // The kinds of Gateways and snapshots are custom resources, which the cluster adds just after its start.
     await eventually(
