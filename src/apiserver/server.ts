@@ -67,7 +67,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
     publishEndpoints: (addresses, leaderKey) =>
       publishEndpoints(bootstrapOptions(options, parts, { addresses, leaderKey })),
     keepApiServices(leaderKey) {
-      aggregation.apiServices.start(leaderKey);
+      void aggregation.apiServices.start(leaderKey);
       return () => aggregation.apiServices.stop();
     },
     configureAccess: (settings) => parts.access.configure(settings),
@@ -178,7 +178,7 @@ function startCluster(
     await adoptServiceAddresses(parts);
     if (options.isOneOfSeveral !== true) {
       await publishEndpoints(own);
-      aggregation.apiServices.start(undefined);
+      await aggregation.apiServices.start(undefined);
     }
     stopConfig = aggregation.publishAuthenticationConfig();
     state.isBootstrapped = true;

@@ -68,9 +68,13 @@ export class ApiServiceController {
     );
   }
 
-  start(leaderKey: LeaderKey | undefined): void {
+  /** Resolves after the first pass, unless one of an earlier start is still running. Never rejects. */
+  async start(leaderKey: LeaderKey | undefined): Promise<void> {
     this.#running = { leaderKey };
     this.#onChange();
+    if (this.#isReconciling) return;
+    this.#cancelTimer();
+    await this.#run();
   }
 
   stop(): void {
