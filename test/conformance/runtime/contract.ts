@@ -562,12 +562,17 @@ export function runtimeContract(
     });
 
     check("attach: input and output of the main process", "real", async ({ runtime, run }) => {
-      const { containerId } = await run({ command: ["sh", "-c", "read x; echo got $x; exit 4"], stdin: true });
+      // containerd connects the input before the output, so the first answers can be missed.
+      const script = "read x; (while :; do echo got $x; sleep 0.05; done) & read y; exit 4";
+      const { containerId } = await run({ command: ["sh", "-c", script], stdin: true });
       const session = await runtime.attach(containerId, { stdin: true, tty: false });
-      const result = finish(session);
       await session.writeStdin(Buffer.from("word\n"));
-      expect(await result).toEqual({ stdout: "got word\n", stderr: "", exitCode: 4 });
-      expect(await collectLog(runtime.readLog(containerId, { follow: false }))).toBe("got word\n");
+      const [first, all] = session.stdout.tee();
+      await first.getReader().read();
+      await session.writeStdin(Buffer.from("end\n"));
+      const answers = expect.stringMatching(/^(got word\n)+$/);
+      expect(await Promise.all([new Response(all).text(), session.exited])).toEqual([answers, 4]);
+      expect(await collectLog(runtime.readLog(containerId, { follow: false }))).toEqual(answers);
     });
 
     check("usage: CPU time and memory of running containers", "real", async ({ runtime, run }) => {
