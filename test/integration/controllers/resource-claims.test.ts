@@ -107,11 +107,11 @@ test("an event says that the template is missing", async () => {
 });
 
 test("pods are evicted from a tainted device when the toleration of their claim has expired", async () => {
-  await using cluster = await startWithDevices(3);
+  await using cluster = await startWithDevices(4);
   playKubelet(cluster);
   const { client, pods } = cluster;
   const tolerate = (tolerationSeconds?: number) => [{ operator: "Exists" as const, tolerationSeconds }];
-  const claimed = { calm: tolerate(), patient: tolerate(1), touchy: [] };
+  const claimed = { calm: tolerate(), patient: tolerate(3600), brief: tolerate(1), touchy: [] };
   for (const [name, tolerations] of Object.entries(claimed)) {
     const requests = [testRequest("gpu", { tolerations })];
     await client.create(resources.resourceClaims, {
@@ -122,15 +122,13 @@ test("pods are evicted from a tainted device when the toleration of their claim 
   }
   const running = () =>
     [...pods.list()].flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.name!] : []));
-  await cluster.until(() => running().length === 3);
+  await cluster.until(() => running().length === 4);
   const slice = await client.get(resources.resourceSlices, { name: "n1" });
   const taints = [{ key: "gpu.example.com/broken", effect: "NoExecute" as const }];
   const devices = slice.spec.devices!.map((each) => ({ ...each, taints }));
   await client.update(resources.resourceSlices, { ...slice, spec: { ...slice.spec, devices } });
-  await cluster.until(() => !pods.get("default/touchy"));
-  expect(running()).toContain("patient");
-  await cluster.until(() => !pods.get("default/patient"));
-  expect(running()).toEqual(["calm"]);
+  await cluster.until(() => !pods.get("default/touchy") && !pods.get("default/brief"));
+  expect(running().toSorted()).toEqual(["calm", "patient"]);
 });
 
 test("a DeviceTaintRule tells what it would do, evicts pods, and keeps new ones away until it is deleted", async () => {
