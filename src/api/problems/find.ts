@@ -1,7 +1,7 @@
 /** Derives the problems of a cluster from its objects. The time is linear in the number of objects. */
 import { parseTime } from "../meta/time.ts";
 import type { Event } from "../types/core.v1.ts";
-import { type Finding, lastSeen, type Problem, type Rule, type RuleContext } from "./problem.ts";
+import { type Finding, identityOf, lastSeen, type Problem, type Rule, type RuleContext, subjectOf } from "./problem.ts";
 import { certificateProblems, extensionProblems, nodeProblems, storeProblems } from "./rules/cluster.ts";
 import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
 import { podProblems } from "./rules/pods.ts";
@@ -54,12 +54,11 @@ function byAge(a: Problem, b: Problem): number {
 
 function contextOf({ events = [] }: ClusterState, { nowMs, patienceMs = 30_000 }: Observation): RuleContext {
   const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));
-  const warnings = new Map<string | undefined, Event>();
+  const warnings = new Map<string, Event>();
   for (const event of events) {
-    const uid = event.involvedObject?.uid;
-    if (event.type !== "Warning" || uid === undefined) continue;
-    const known = warnings.get(uid);
-    if (!known || ageMs(lastSeen(event)) <= ageMs(lastSeen(known))) warnings.set(uid, event);
+    if (event.type !== "Warning") continue;
+    const known = warnings.get(subjectOf(event));
+    if (!known || ageMs(lastSeen(event)) <= ageMs(lastSeen(known))) warnings.set(subjectOf(event), event);
   }
-  return { ageMs, isOverdue: (time) => ageMs(time) >= patienceMs, warningOf: ({ uid }) => warnings.get(uid) };
+  return { ageMs, isOverdue: (time) => ageMs(time) >= patienceMs, warningOf: (of) => warnings.get(identityOf(of)) };
 }

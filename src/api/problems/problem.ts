@@ -64,3 +64,9 @@ export function described(kind: string, metadata: ObjectMeta): Pick<Finding, "ob
 
 export const lastSeen = (event: Event): string | undefined =>
   event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
+
+export const identityOf = ({ namespace, uid }: ObjectMeta): string => `${namespace}/${uid}`;
+
+/** The identity of the object of an Event. It has the Event's own namespace, because users can write any uid into one. */
+export const subjectOf = ({ metadata, involvedObject }: Event): string =>
+  identityOf({ namespace: metadata.namespace, uid: involvedObject?.uid });

@@ -150,6 +150,10 @@ describe("no problem", () => {
         statefulSets: [{ ...meta("db"), status: { replicas: 1 } }],
         events: [event("db", "FailedCreate")],
       },
+      "an Event that a user of another namespace has forged": {
+        ingresses: [ingress()],
+        ingressEvents: [{ ...event("web", "CertificateFailed"), ...meta("event", { namespace: "other" }) }],
+      },
       "a certificate that came later": {
         ingresses: [ingress()],
         ingressEvents: [event("web", "CertificateIssued", 5, "Normal"), event("web", "CertificateFailed", 60)],

@@ -34,14 +34,16 @@ export async function check(io: Io, options: CheckOptions): Promise<number> {
 export async function collectFindings(io: Io, options: CheckOptions): Promise<readonly ClusterFinding[]> {
   const { dataDirectory, connection } = locateNode(options);
   if (options.machine || options.join !== undefined || !hasCluster(options, dataDirectory)) return ofMachine(options);
-  try {
-    return await checkCluster((await openSession(io, connection)).client, io.signal);
-  } catch (error) {
-    const message = describeError(error).replace(/^error: /, "");
-    const remedy = 'Run "agent status" on a server. "agent check --machine" checks a machine without a cluster.';
-    const local = existsSync(dataPaths(dataDirectory).node) ? await ofMachine(options) : [];
-    return [{ check: "api", status: "failed", message, remedy }, ...local];
-  }
+  const findings = await openSession(io, connection)
+    .then(({ client }) => checkCluster(client, io.signal))
+    .catch((error: unknown): readonly ClusterFinding[] => {
+      const message = describeError(error).replace(/^error: /, "");
+      const remedy = 'Run "agent status" on a server. "agent check --machine" checks a machine without a cluster.';
+      return [{ check: "api", status: "failed", message, remedy }];
+    });
+  // If no node could be asked, this machine still tells what it reaches.
+  const isAlone = findings.every(({ node }) => node === undefined) && existsSync(dataPaths(dataDirectory).node);
+  return isAlone ? [...findings, ...(await ofMachine(options))] : findings;
 }
 
 /** ~/.kube/config does not count: before the first start, it belongs to another cluster. A worker has no kubeconfig. */

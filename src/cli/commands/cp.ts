@@ -77,7 +77,11 @@ async function download(run: Run, source: string, destination: string, progress:
   const ran = run(command, { output: (bytes) => writer.write(bytes) }).finally(() =>
     writer.close().catch(() => undefined),
   );
-  const [, failure] = await Promise.all([extracted, ran]);
+  const [, failure] = await Promise.all([extracted, ran]).catch((error: unknown) => {
+    throw error instanceof RangeError
+      ? new UsageError(`the container has sent a damaged archive (${error.message})`)
+      : error;
+  });
   return failure;
 }
 

@@ -1,6 +1,6 @@
 /** `agent cordon`, `agent uncordon` and `agent drain`: keep pods away from a node, and move its pods to others. */
 import { ifFound, resourceReferences } from "../../api/client/index.ts";
-import { isReason, keyOf } from "../../api/index.ts";
+import { isReason, keyOf, parseTime } from "../../api/index.ts";
 import type { Node, Pod } from "../../api/types/core.v1.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import type { ChosenObject } from "../arguments/targets.ts";
@@ -18,6 +18,7 @@ export interface DrainOptions extends ChangeOptions, DrainPermissions {
   readonly disableEviction?: boolean;
   readonly gracePeriod?: string;
   readonly podSelector?: string;
+  readonly skipWaitForDeleteTimeout?: string;
   readonly timeout?: string;
 }
 
@@ -52,12 +53,16 @@ export async function drain(io: Io, words: readonly string[], options: DrainOpti
   const { gracePeriod = "-1", podSelector: labelSelector, dryRun = "none" } = options;
   const gracePeriodSeconds = gracePeriod === "-1" ? undefined : parseWholeNumber("--grace-period", gracePeriod);
   const timeoutMs = parseDuration(options.timeout ?? "0") || Infinity;
+  const skipMs =
+    1000 * parseWholeNumber("--skip-wait-for-delete-timeout", options.skipWaitForDeleteTimeout ?? "0") || Infinity;
+  const isAwaited = ({ metadata }: Pod) => Date.now() - (parseTime(metadata.deletionTimestamp) ?? Infinity) < skipMs;
   const session = await openSession(io, options);
   const nodes = await nodesOf(io, session, words, options);
   await setUnschedulable(io, session, nodes, options, true);
   for (const { name: node } of nodes.map(({ name }) => name)) {
     const selection = { fieldSelector: `spec.nodeName=${node}`, labelSelector };
-    const listPods = async () => (await session.client.list(resourceReferences.pods, selection)).items;
+    const listPods = async () =>
+      (await session.client.list(resourceReferences.pods, selection)).items.filter(isAwaited);
     const { evicted, warnings, refusals } = planDrain(await listPods(), options);
     if (refusals.length > 0) {
       throw new UsageError(`unable to drain node "${node}"; it stays cordoned:\n${refusals.join("\n")}`);

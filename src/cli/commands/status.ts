@@ -124,15 +124,16 @@ async function nodeStatus(dataDirectory: string): Promise<NodeStatus | undefined
 
 async function clusterStatus(io: Io, options: ConnectionOptions) {
   const { client, server } = await openSession(io, options);
-  const signal = limit(io.signal, answerWithinMs);
-  const version = (await (await client.raw("/version", { signal })).json()) as { gitVersion: string };
-  const readyz = await client.raw("/readyz?verbose", { signal }).then(
-    async (response) => ({ ready: true, text: await response.text() }),
-    (error: Error) => ({ ready: false, text: error.message }),
-  );
-  // Without a quorum, some reads never end.
-  const lists = limit(io.signal, readyz.ready ? listsWithinMs : 2000);
-  const { state, errors } = await readClusterState(client, { namespace: options.namespace, signal: lists });
+  const ask = (path: string) => client.raw(path, { signal: limit(io.signal, answerWithinMs) });
+  const version = (await (await ask("/version")).json()) as { gitVersion: string };
+  const request = { namespace: options.namespace, signal: limit(io.signal, listsWithinMs) };
+  const { state, errors, isLeaderless } = await readClusterState(client, request);
+  const readyz = isLeaderless
+    ? { ready: false, text: "" }
+    : await ask("/readyz?verbose").then(
+        async (response) => ({ ready: true, text: await response.text() }),
+        (error: Error) => ({ ready: false, text: error.message }),
+      );
   if (errors.has("pods") && readyz.ready) throw errors.get("pods");
   const cluster: ClusterStatus = {
     server,

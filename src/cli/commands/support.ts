@@ -37,8 +37,7 @@ export async function support(io: Io, [given]: readonly string[], { log, ...opti
   const entries = [...bundle.files()].map(([file, text]) => fileEntry(`${name}/${file}`, 0o644, Buffer.from(text)));
   const archive = Bun.gzipSync(Buffer.concat(await Array.fromAsync(writeTar(entries))));
   writeFileSync(path, archive, { mode: 0o600, flag: "wx" });
-  const missing =
-    bundle.missing.length === 0 ? "" : ` missing.txt names the ${bundle.missing.length} that could not be read.`;
+  const missing = bundle.missing.length === 0 ? "" : " missing.txt says what could not be read.";
   io.out(
     `Wrote ${path} (${formatBytes(archive.length)}) with ${entries.length} files.${missing}\n` +
       "It has no keys, tokens, data of Secrets and ConfigMaps, variables, command lines, or logs of containers.\n" +
@@ -54,9 +53,8 @@ async function collect(io: Io, bundle: Bundle, options: Omit<SupportOptions, "lo
   ]);
   const members = status.node?.replica?.members;
   const session = status.cluster && (await openSession(io, connection));
-  // Without a quorum, some reads never end.
-  const timeoutMs = status.cluster?.ready ? 60_000 : 3000;
-  const state = session ? await collectCluster(bundle, session.client, () => limit(io.signal, timeoutMs)) : {};
+  const state = session ? await collectCluster(io, bundle, session.client, status.cluster?.ready === true) : {};
+  if (!session) bundle.missing.push(`objects, metrics: ${status.problem}\n`);
   // The problems of `status` quote messages that still have their secrets.
   const problems = findProblems({ members, ...bundle.redaction.withoutTraces(state) }, { nowMs: Date.now() });
   bundle.addData("status.json", {
@@ -70,8 +68,10 @@ async function collect(io: Io, bundle: Bundle, options: Omit<SupportOptions, "lo
 }
 
 /** Resolves with the objects, which have lost their values. */
-async function collectCluster(bundle: Bundle, client: Client, signal: () => AbortSignal): Promise<ClusterState> {
-  const read = async (path: string) => (await client.raw(path, { signal: signal() })).text();
+async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<ClusterState> {
+  const read = async (path: string) => (await client.raw(path, { signal: limit(io.signal, 30_000) })).text();
+  const readWithLeader = (path: string) =>
+    isReady ? read(path) : Promise.reject(new Error("the API server is not ready"));
   const state: Record<string, readonly KubeObject[]> = {};
   await mapLimited(Object.entries(objectSources), 8, async ([key, path]) => {
     const file = `objects/${key.toLowerCase()}.json`;
@@ -79,14 +79,14 @@ async function collectCluster(bundle: Bundle, client: Client, signal: () => Abor
     if (list) bundle.addData(file, (state[key] = bundle.redaction.withoutValues(list.items)));
   });
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).map(({ metadata }) => metadata.name);
+  await bundle.addText("members.json", () => read(problemSources.members.path));
+  await bundle.addText("metrics/apiserver.txt", () => read("/metrics"));
   const texts = [
-    ["members.json", problemSources.members.path],
     ["certificates.json", problemSources.certificates.path],
-    ["metrics/apiserver.txt", "/metrics"],
     ...nodes.map((node) => [`metrics/node-${node}.txt`, `/api/v1/nodes/${node}/proxy/metrics`] as const),
     ...nodes.map((node) => [`metrics/node-${node}.json`, `/api/v1/nodes/${node}/proxy/stats/summary`] as const),
   ] as const;
-  await mapLimited(texts, 8, ([file, path]) => bundle.addText(file, () => read(path)));
+  await mapLimited(texts, 16, ([file, path]) => bundle.addText(file, () => readWithLeader(path)));
   return { ...state, ingressEvents: state["events"] } as ClusterState;
 }
 

@@ -22,10 +22,10 @@ export interface ClockReading {
 const nodesAtOnce = 16;
 const answerWithinMs = 15_000;
 
-/** Rejects if the API server does not list the nodes. */
+/** Rejects if the API server does not list the nodes. Without a leader it does not reach them, so they are not asked. */
 export async function checkCluster(client: Client, signal: AbortSignal): Promise<readonly ClusterFinding[]> {
   const keys = ["nodes", "members", "certificates"] as const;
-  const { state, errors } = await readClusterState(client, { keys, signal: limit(signal, 5000) });
+  const { state, errors, isLeaderless } = await readClusterState(client, { keys, signal: limit(signal, 5000) });
   if (state.nodes === undefined) throw errors.get("nodes");
   const members = (state.members ?? []) as readonly MemberInfo[];
   const query = new URLSearchParams(
@@ -33,7 +33,7 @@ export async function checkCluster(client: Client, signal: AbortSignal): Promise
       .filter(({ peerAddress }) => peerAddress)
       .map(({ name, peerAddress }): [string, string] => [name, splitHostPort(peerAddress).port ?? ""]),
   );
-  const answers = await mapLimited(state.nodes, nodesAtOnce, (node) =>
+  const answers = await mapLimited(isLeaderless ? [] : state.nodes, nodesAtOnce, (node) =>
     askNode(client, node.metadata.name!, query, signal),
   );
   return [

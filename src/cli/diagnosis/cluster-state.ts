@@ -1,6 +1,6 @@
 /** Reads the objects from which `api/problems` derives problems. */
 import type { Client } from "../../api/client/index.ts";
-import { type ClusterState, type ProblemSource, problemSources } from "../../api/problems/index.ts";
+import { type ClusterState, findProblems, type ProblemSource, problemSources } from "../../api/problems/index.ts";
 import { resources } from "../../api/index.ts";
 
 type Key = keyof ClusterState;
@@ -17,19 +17,32 @@ export interface ReadState {
   readonly state: ClusterState;
   /** The errors of the lists that could not be read. */
   readonly errors: ReadonlyMap<Key, unknown>;
+  /** The members say that the store has no leader. Requests that need one would only wait. */
+  readonly isLeaderless: boolean;
 }
 
 /** The lists come from the cache of the API server, which also answers without a quorum. Never rejects. */
 export async function readClusterState(client: Client, request: StateRequest): Promise<ReadState> {
   const { keys = Object.keys(problemSources) as Key[] } = request;
-  const results = await Promise.allSettled(keys.map((key) => read(client, problemSources[key], request)));
+  const members = keys.includes("members") ? read(client, problemSources.members, request) : Promise.resolve([]);
+  const isLeaderless = members.then(lacksLeader, () => false);
+  const readKey = async (key: Key) => {
+    if (key === "certificates" && (await isLeaderless)) throw new Error("the store has no leader");
+    return key === "members" ? members : read(client, problemSources[key], request);
+  };
+  const results = await Promise.allSettled(keys.map(readKey));
   const state: Record<string, unknown> = {};
   const errors = new Map<Key, unknown>();
   for (const [index, result] of results.entries()) {
     if (result.status === "fulfilled") state[keys[index]!] = result.value;
     else errors.set(keys[index]!, result.reason);
   }
-  return { state, errors };
+  return { state, errors, isLeaderless: await isLeaderless };
+}
+
+function lacksLeader(members: unknown): boolean {
+  const problems = findProblems({ members } as ClusterState, { nowMs: Date.now() });
+  return problems.some(({ code }) => code === "StoreWithoutLeader");
 }
 
 const metadataList = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";

@@ -3,8 +3,8 @@ import { formatAge } from "../../api/index.ts";
 import { explainProblem, type Problem } from "../../api/problems/index.ts";
 import { asTyped, oneLine, paragraph } from "./text.ts";
 
-/** A container can write 4 KiB into the message of its end. */
-const detailLengthMax = 400;
+/** Users choose the names of images, and a container can write 4 KiB into the message of its end. */
+const shortened = (text: string): string => (text.length > 400 ? `${text.slice(0, 400)}…` : text);
 
 export function formatProblem(problem: Problem, nowMs: number): string {
   const { severity, object, pods, since, detail, command } = problem;
@@ -14,11 +14,10 @@ export function formatProblem(problem: Problem, nowMs: number): string {
     ...(pods && object.kind !== "Pod" ? [pods.count === 1 ? "1 pod" : `${pods.count} pods`] : []),
     ...(since ? [`for ${formatAge(since, nowMs)}`] : []),
   ];
-  const shortened = detail && detail.length > detailLengthMax ? `${detail.slice(0, detailLengthMax)}…` : detail;
   return (
-    `${severity.toUpperCase().padEnd(9)} ${oneLine(title.join(", "))}\n` +
-    paragraph("  What    ", what) +
-    (shortened ? paragraph("  Why     ", shortened) : "") +
+    `${severity.toUpperCase().padEnd(9)} ${oneLine(shortened(title.join(", ")))}\n` +
+    paragraph("  What    ", shortened(what)) +
+    (detail ? paragraph("  Why     ", shortened(detail)) : "") +
     paragraph("  To do   ", remedy) +
     (command ? `  Next    ${oneLine(asTyped(command))}\n` : "")
   );

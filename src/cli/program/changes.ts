@@ -128,6 +128,10 @@ function defineDrain(program: AgentCommand, io: Io): void {
     .option("--disable-eviction", "delete the pods, regardless of budgets")
     .option("--pod-selector <selector>", "only pods that a label selector matches")
     .option("--grace-period <seconds>", "time for a graceful end (default: that of the pod)")
+    .option(
+      "--skip-wait-for-delete-timeout <seconds>",
+      "do not wait for pods whose end is overdue by this time, as on a dead node",
+    )
     .option("--timeout <duration>", "wait no longer than (default: for ever)");
   changing(command)
     .examples("agent drain n1 --ignore-daemonsets")

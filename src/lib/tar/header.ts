@@ -117,6 +117,8 @@ export function applyExtensions(header: TarHeader, extensions: Extensions): TarE
   const attributes = [...pax]
     .filter(([key]) => key.startsWith(attributePrefix))
     .map(([key, value]) => [key.slice(attributePrefix.length), value] as const);
+  const size = number("size", header.size);
+  if (!Number.isSafeInteger(size) || size < 0) throw new RangeError("tar: damaged pax size");
   const name = text("path") ?? extensions.gnuName ?? header.name;
   return {
     ...header,
@@ -124,7 +126,7 @@ export function applyExtensions(header: TarHeader, extensions: Extensions): TarE
     type: header.type === "file" && name.endsWith("/") ? "directory" : header.type,
     name,
     linkName: text("linkpath") ?? extensions.gnuLink ?? header.linkName,
-    size: number("size", header.size),
+    size,
     uid: number("uid", header.uid),
     gid: number("gid", header.gid),
     mtime: number("mtime", header.mtime),

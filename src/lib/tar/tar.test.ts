@@ -37,3 +37,10 @@ test("a long name with a slash as its hundredth byte is a file", async () => {
   const entries = await Array.fromAsync(readTar(new Blob([archive]).stream()));
   expect(entries.map(({ entry }) => entry.type)).toEqual(["file"]);
 });
+
+test.each(["0.5", "-10"])("refuses the size %s, with which a reader would never advance", async (size) => {
+  const archive = Buffer.concat(await Array.fromAsync(writeTar([fileEntry("a".repeat(101), 0o644, Buffer.from("x"))])));
+  // Replaces the record `111 path=…` by two of the same length.
+  archive.write(`12 size=${size}\n99 path=${"a".repeat(90)}\n`, 512);
+  await expect(Array.fromAsync(readTar(new Blob([archive]).stream()))).rejects.toThrow("damaged pax size");
+});

@@ -2,7 +2,7 @@
 import type { Event, Pod, Service } from "../../types/core.v1.ts";
 import type { ObjectMeta } from "../../types/meta.v1.ts";
 import type { Ingress } from "../../types/networking.v1.ts";
-import { described, type Finding, lastSeen, type RuleContext } from "../problem.ts";
+import { described, type Finding, identityOf, lastSeen, type RuleContext, subjectOf } from "../problem.ts";
 import type { ClusterState } from "../state.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -45,18 +45,27 @@ function labelIndex<T extends { readonly metadata: ObjectMeta }>(
   objects: readonly T[],
   labelsOf: (object: T) => Labels | undefined,
 ) {
-  const byLabel = new Map<string, T[]>();
+  // Nested maps, because a joined key for each label of 10,000 pods takes most of the time of all rules.
+  const index = new Map<string | undefined, Map<string, Map<string, T[]>>>();
   for (const object of objects) {
-    for (const [name, value] of Object.entries(labelsOf(object) ?? {})) {
-      const key = `${object.metadata.namespace} ${name}=${value}`;
-      if (!byLabel.get(key)?.push(object)) byLabel.set(key, [object]);
-    }
+    const labels = labelsOf(object) ?? {};
+    const byName = entryOf(index, object.metadata.namespace, () => new Map());
+    for (const name in labels)
+      entryOf(
+        entryOf(byName, name, () => new Map()),
+        labels[name]!,
+        () => [],
+      ).push(object);
   }
   return (namespace: string | undefined, pairs: readonly (readonly [string, string])[]): readonly T[] =>
     pairs
-      .map(([name, value]) => byLabel.get(`${namespace} ${name}=${value}`) ?? [])
+      .map(([name, value]) => index.get(namespace)?.get(name)?.get(value) ?? [])
       .reduce((a, b) => (b.length < a.length ? b : a))
       .filter((object) => pairs.every(([name, value]) => labelsOf(object)?.[name] === value));
+}
+
+function entryOf<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
+  return map.get(key) ?? map.set(key, create()).get(key)!;
 }
 
 const keyOf = ({ metadata }: { readonly metadata: ObjectMeta }): string => `${metadata.namespace}/${metadata.name}`;
@@ -65,7 +74,9 @@ export function* ingressProblems({ ingresses = [], services }: ClusterState, con
   const byKey = new Map(services?.map((service) => [keyOf(service), service]));
   const owners = new Map<string, string | undefined>();
   const ageMs = ({ metadata }: Ingress) => context.ageMs(metadata.creationTimestamp);
-  for (const ingress of ingresses.toSorted((a, b) => ageMs(b) - ageMs(a) || (keyOf(a) < keyOf(b) ? -1 : 1))) {
+  for (const ingress of ingresses.toSorted(
+    (a, b) => ageMs(b) - ageMs(a) || (a.metadata.namespace! < b.metadata.namespace! ? -1 : 1),
+  )) {
     const { metadata, spec } = ingress;
     const common = { severity: "critical", ...described("Ingress", metadata) } as const;
     // Other ingress controllers have other rules for hosts.
@@ -108,15 +119,15 @@ const certificateReasons = new Set([
 export function* ingressCertificateProblems(state: ClusterState, context: RuleContext): Iterable<Finding> {
   const { ingresses = [], ingressEvents = [], secrets } = state;
   const secretKeys = new Set(secrets?.map(keyOf));
-  const newest = new Map<string | undefined, Event>();
+  const newest = new Map<string, Event>();
   // Times are whole seconds. The cluster signs a certificate, and an order can fail in the same second.
   const order = (event: Event) => -context.ageMs(lastSeen(event)) + (event.type === "Warning" ? 0.5 : 0);
   for (const event of ingressEvents.toSorted((a, b) => order(a) - order(b))) {
-    if (certificateReasons.has(event.reason ?? "")) newest.set(event.involvedObject?.uid, event);
+    if (certificateReasons.has(event.reason ?? "")) newest.set(subjectOf(event), event);
   }
   for (const { metadata, spec } of ingresses) {
     const common = { severity: "warning", ...described("Ingress", metadata) } as const;
-    const event = newest.get(metadata.uid);
+    const event = newest.get(identityOf(metadata));
     if (event?.type === "Warning") {
       yield { code: "IngressCertificateFailed", ...common, since: event.firstTimestamp, detail: event.message };
     }

@@ -19,20 +19,22 @@ export function* podProblems({ pods = [], nodes = [] }: ClusterState, context: R
   const downNodes = new Set(
     nodes.filter(({ status }) => !isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
   );
-  const serving = new Set<string>();
+  /** One ready pod of each owner. */
+  const ready = new Map<string | Pod, Pod>();
   const groups = new Map<string, { object: ProblemObject; members: { name: string; cause: Cause }[] }>();
   for (const pod of pods) {
     // The problem of the node explains its pods.
     if (pod.spec?.nodeName && downNodes.has(pod.spec.nodeName)) continue;
-    const object = workloadOf(pod);
-    if (isConditionTrue(pod.status?.conditions, "Ready")) serving.add(keyOf(object));
+    if (isConditionTrue(pod.status?.conditions, "Ready")) ready.set(controllerOf(pod)?.uid ?? pod, pod);
     const cause = causeOf(pod, context);
     if (cause === undefined) continue;
+    const object = workloadOf(pod);
     const key = `${keyOf(object)}/${cause.code}/${cause.part ?? ""}`;
     const group = groups.get(key) ?? { object, members: [] };
     group.members.push({ name: pod.metadata.name ?? "", cause });
     groups.set(key, group);
   }
+  const serving = new Set(Array.from(ready.values(), (pod) => keyOf(workloadOf(pod))));
   for (const { object, members } of groups.values()) {
     members.sort((a, b) => context.ageMs(b.cause.since) - context.ageMs(a.cause.since) || (a.name < b.name ? -1 : 1));
     const { next = `describe pod/${members[0]!.name}`, ...cause } = members[0]!.cause;
