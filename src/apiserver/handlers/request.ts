@@ -72,7 +72,8 @@ export function checkNotTerminating(definition: ResourceDefinition): void {
 /** Takes the namespace from the path. A namespace in the body must be the same. */
 export function setNamespace(object: KubeObject, definition: ResourceDefinition, namespace: string): void {
   const { metadata } = object;
-  if (!definition.namespaced) return;
+  // Manifests often give a namespace to objects that have none. As upstream, it is dropped.
+  if (!definition.namespaced) return void delete metadata.namespace;
   if (metadata.namespace && metadata.namespace !== namespace) {
     throw badRequest("the namespace of the provided object does not match the namespace sent on the request");
   }

@@ -384,6 +384,17 @@ describe("delete", () => {
     expect(left.body.items.map((item: { metadata: { name: string } }) => item.metadata.name)).toEqual(["b"]);
   });
 
+  test("drops the namespace of an object whose kind has none", async () => {
+    await using api = await startServer();
+    const path = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
+    const role = { metadata: { name: "reader", namespace: "default" } };
+    const answers = [await api.call("POST", path, role), await api.call("PUT", `${path}/reader`, role)];
+    expect(answers.map(({ code, body }) => [code, body.metadata.namespace])).toEqual([
+      [201, undefined],
+      [200, undefined],
+    ]);
+  });
+
   test("refuses to delete namespaces that every cluster needs", async () => {
     await using api = await startServer();
     const { code, body } = await api.call("DELETE", "/api/v1/namespaces/default");
