@@ -112,7 +112,8 @@ export class StatusReporter {
 
   async #writeStatus(pod: Pod, { type, message, nominatedNodeName }: RefusalReport): Promise<void> {
     const reason = type === "gated" ? "SchedulingGated" : "Unschedulable";
-    const condition: PodCondition = { type: "PodScheduled", status: "False", reason, message };
+    const observedGeneration = pod.metadata.generation;
+    const condition: PodCondition = { type: "PodScheduled", status: "False", reason, message, observedGeneration };
     const known = findCondition(pod.status?.conditions, "PodScheduled");
     const isSame = known?.status === "False" && known.reason === reason && known.message === message;
     const isNominated = nominatedNodeName === undefined || nominatedNodeName === (pod.status?.nominatedNodeName ?? "");

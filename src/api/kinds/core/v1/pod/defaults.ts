@@ -28,6 +28,7 @@ const defaultTokenExpirationSeconds = 3600;
 export function defaultPod(pod: Pod): void {
   const spec = (pod.spec ??= { containers: [] } as unknown as PodSpec);
   defaultPodSpec(spec);
+  if (spec.terminationGracePeriodSeconds! < 0) spec.terminationGracePeriodSeconds = 1;
   for (const container of [...(spec.containers ?? []), ...(spec.initContainers ?? [])]) {
     requestsFromLimits(container.resources);
     if (spec.hostNetwork) hostPortsFromContainerPorts(container);

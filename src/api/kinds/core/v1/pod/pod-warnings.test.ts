@@ -40,11 +40,6 @@ test.each<readonly [string, (pod: Loose) => void, readonly string[]]>([
     (pod) => (pod.spec.nodeSelector = { "beta.kubernetes.io/os": "linux" }),
     ['spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use "kubernetes.io/os" instead'],
   ],
-  [
-    "a negative grace period",
-    (pod) => (pod.spec.terminationGracePeriodSeconds = -1),
-    ["spec.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1"],
-  ],
 ])("of %s", (_, change, expected) => {
   expect(pods.warnings?.(check.created(change), undefined)).toEqual([...expected]);
 });
@@ -69,4 +64,9 @@ test("podIP and podIPs of a status become equal", () => {
   expect(written({ podIP: "10.0.0.1" })).toMatchObject({ podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }] });
   expect(written({ podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] })).toMatchObject({ podIP: "10.0.0.1" });
   expect(written({ podIP: "10.0.0.2", podIPs: [{ ip: "10.0.0.1" }] })).toMatchObject({ podIPs: [{ ip: "10.0.0.2" }] });
+});
+
+test("a negative grace period of a pod becomes one second, so only templates get a warning for it", () => {
+  const pod = check.created(({ spec }) => (spec.terminationGracePeriodSeconds = -1));
+  expect([pod.spec?.terminationGracePeriodSeconds, pods.warnings?.(pod, undefined)]).toEqual([1, []]);
 });
