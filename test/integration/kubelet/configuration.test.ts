@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { podSummary } from "../../../src/api/index.ts";
 import { resourceReferences } from "../../../src/api/client/index.ts";
 import { startKubelet } from "./harness.ts";
 import { configOf, container, image, isReady, remove, statusOf, waitingReason } from "./pods.ts";
@@ -127,6 +128,7 @@ describe("volumes", () => {
             volumeMounts: [
               { name: "config", mountPath: "/config" },
               { name: "scratch", mountPath: "/scratch", subPath: "x" },
+              { name: "down", mountPath: "/down" },
             ],
           }),
         ],
@@ -204,6 +206,28 @@ describe("volumes", () => {
   });
 });
 
+test("a volume is set up only when a container uses it, which may be an ephemeral one", async () => {
+  await using t = await startKubelet();
+  await t.createPod("p", {
+    containers: [container("app")],
+    volumes: [{ name: "unused", configMap: { name: "late" } }],
+  });
+  await t.until("p", isReady);
+  const debug = container("debug", { volumeMounts: [{ name: "unused", mountPath: "/late" }] });
+  const headers = { "content-type": "application/merge-patch+json" };
+  const path = "/api/v1/namespaces/default";
+  await t.api.call(
+    "PATCH",
+    `${path}/pods/p/ephemeralcontainers`,
+    { spec: { ephemeralContainers: [debug] } },
+    { headers },
+  );
+  await t.eventually(async () => (await t.events("p")).some((each) => each.startsWith("FailedMount")));
+  expect(t.runtime.calls.createContainer).toBe(1);
+  await t.api.call("POST", `${path}/configmaps`, { metadata: { name: "late" } });
+  await t.until("p", (pod) => pod?.status?.ephemeralContainerStatuses?.[0]?.state?.running !== undefined);
+});
+
 describe("the node", () => {
   test("refuses a pod for which it has no room", async () => {
     await using t = await startKubelet();
@@ -216,6 +240,7 @@ describe("the node", () => {
       reason: "OutOfcpu",
       message: "Pod was rejected: Node didn't have enough resource: cpu, requested: 2000, used: 3000, capacity: 4000",
     });
+    expect(podSummary(pod).status).toBe("OutOfcpu");
     expect(t.runtime.calls.runSandbox).toBe(1);
   });
 

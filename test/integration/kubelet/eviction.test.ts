@@ -73,7 +73,8 @@ describe("eviction", () => {
     await node.createPod("web", {});
     await node.untilPhase("web", "Running");
     const volumes = [{ name: "settings", configMap: { name: "missing" } }];
-    await node.createPod("waits", { containers: [{ name: "app", image: "later:1" }], volumes });
+    const volumeMounts = [{ name: "settings", mountPath: "/settings" }];
+    await node.createPod("waits", { containers: [{ name: "app", image: "later:1", volumeMounts }], volumes });
     await node.until("waits", (pod) => pod?.status?.phase === "Pending" && pod.status.startTime !== undefined);
     await node.runtime.images.pull("new:1", {});
     const { remove } = node.runtime.images;

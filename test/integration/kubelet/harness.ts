@@ -30,6 +30,7 @@ export interface TestKubelet extends AsyncDisposable {
   isLost: (request: Request) => boolean;
   /** Stops this kubelet and starts another one on the same machine, runtime and API. */
   restart(): Promise<Kubelet>;
+  /** Without `containers`, the pod has one that mounts all its volumes. */
   createPod(name: string, spec: Partial<PodSpec>, metadata?: Partial<Pod["metadata"]>): Promise<Pod>;
   pod(name: string): Promise<Pod | undefined>;
   /** Lets the clock run until the pod is as wanted; fails with what it is instead. */
@@ -141,13 +142,14 @@ export async function startKubelet(
       return kubelet;
     },
     async createPod(name, spec, metadata = {}) {
+      const volumeMounts = spec.volumes?.map((volume) => ({ name: volume.name, mountPath: `/${volume.name}` }));
       return client.create(resourceReferences.pods, {
         apiVersion: "v1",
         kind: "Pod",
         metadata: { name, namespace: "default", ...metadata },
         spec: {
           nodeName,
-          containers: [{ name: "app", image: "busybox:1.36" }],
+          containers: [{ name: "app", image: "busybox:1.36", volumeMounts }],
           automountServiceAccountToken: false,
           ...spec,
         },

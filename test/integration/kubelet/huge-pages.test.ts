@@ -8,7 +8,12 @@ const hugePages = [
   { pageBytes: 2 * mebibyte, bytes: 64 * mebibyte },
   { pageBytes: 1024 * mebibyte, bytes: 0 },
 ];
-const app = (limits: Record<string, string>) => ({ name: "app", image: "busybox:1.36", resources: { limits } });
+const app = (limits: Record<string, string>) => ({
+  name: "app",
+  image: "busybox:1.36",
+  resources: { limits },
+  volumeMounts: [{ name: "pages", mountPath: "/pages" }],
+});
 const volumes = [{ name: "pages", emptyDir: { medium: "HugePages" } }];
 
 test("pods get the huge pages that they ask for, and no others", async () => {
@@ -31,7 +36,7 @@ test("pods get the huge pages that they ask for, and no others", async () => {
   expect(limits).toEqual([40, 0].map((each) => [{ pageBytes: 2 * mebibyte, bytes: each * mebibyte }]));
   expect(mounted).toEqual([{ sizeBytes: 0, pageBytes: 2 * mebibyte }]);
 
-  await node.createPod("second", { containers });
+  await node.createPod("second", { containers, volumes });
   expect((await node.untilPhase("second", "Failed")).status?.reason).toBe("OutOfhugepages-2Mi");
   await node.createPod("without", { volumes });
   await node.eventually(async () => (await node.events("without")).some((each) => each.includes("needs a limit of")));

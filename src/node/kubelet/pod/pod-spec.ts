@@ -101,3 +101,12 @@ export const units = (text: string | undefined): number =>
 /** The PersistentVolumeClaim behind a volume; undefined for volumes of other types. */
 export const claimNameOf = (pod: Pod, { name, persistentVolumeClaim, ephemeral }: Volume): string | undefined =>
   ephemeral ? `${pod.metadata.name}-${name}` : persistentVolumeClaim?.claimName;
+
+/** The volumes that a container uses. As upstream, no others are set up, so their sources need not exist. */
+export function usedVolumesOf(pod: Pod): readonly Volume[] {
+  const names = containersOf(pod).flatMap(({ container: { volumeMounts = [], volumeDevices = [], env = [] } }) => [
+    ...[...volumeMounts, ...volumeDevices].map(({ name }) => name),
+    ...env.map(({ valueFrom }) => valueFrom?.fileKeyRef?.volumeName),
+  ]);
+  return (specOf(pod).volumes ?? []).filter(({ name }) => names.includes(name));
+}

@@ -55,6 +55,9 @@ export function podStatusOf(input: StatusInput): PodStatus {
     ephemeralContainerStatuses: ephemeral.length > 0 ? ephemeral : undefined,
   };
   if (init.length === 0) delete (status as Partial<PodStatus>).initContainerStatuses;
+  // Without statuses of containers, kubectl shows the reason for which the node has refused the pod.
+  const isRefused = failure?.reason && !previous.containerStatuses && view.sandboxes.length === 0;
+  if (isRefused) Object.assign(status, { initContainerStatuses: undefined, containerStatuses: undefined });
   return Object.fromEntries(Object.entries(status).filter(([, value]) => value !== undefined)) as unknown as PodStatus;
 }
 

@@ -28,6 +28,8 @@ export class PodVolumes {
   #failures = 0;
   /** A source has changed since the last set-up began. */
   #isChanged = false;
+  /** A new container uses a volume that the last set-up did not know. */
+  #isIncomplete = false;
 
   constructor(options: PodVolumesOptions, pod: Pod) {
     this.#options = options;
@@ -46,6 +48,7 @@ export class PodVolumes {
     const { world, volumes, devices } = this.#options;
     const wasMounted = this.#state.type === "mounted";
     this.#isChanged = false;
+    this.#isIncomplete = false;
     try {
       const { refreshAtMs } = await volumes.setUp(pod, facts, signal);
       await devices.prepare(pod);
@@ -63,6 +66,13 @@ export class PodVolumes {
         ? { type: "mounted", isStale: false, refreshAtMs: retryAtMs }
         : { type: "failed", retryAtMs };
     }
+    if (this.#isIncomplete) this.moreAreUsed();
+  }
+
+  /** No container starts until the volumes are set up again. */
+  moreAreUsed(): void {
+    this.#isIncomplete = true;
+    if (this.#state.type !== "unmounted") this.#state = { type: "failed", retryAtMs: 0 };
   }
 
   #reportFailure(pod: Pod, error: unknown): void {

@@ -31,7 +31,7 @@ import {
   startingKey,
   type Termination,
 } from "./plan.ts";
-import { describePod, findContainer, graceSecondsOf, isTerminalPhase, specOf } from "./pod-spec.ts";
+import { describePod, findContainer, graceSecondsOf, isTerminalPhase, specOf, usedVolumesOf } from "./pod-spec.ts";
 import { podStatusOf } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
 import { Replacements } from "./replacements.ts";
@@ -163,6 +163,7 @@ export class PodWorker {
     if (versionOf(next) < versionOf(this.#pod)) return;
     const labelsOf = ({ metadata }: Pod) => JSON.stringify([metadata.labels, metadata.annotations]);
     if (labelsOf(next) !== labelsOf(this.#pod)) this.#volumes.sourcesChanged();
+    if (usedVolumesOf(next).length > usedVolumesOf(this.#pod).length) this.#volumes.moreAreUsed();
     this.#wanted = next;
     this.#pod = this.#resize.allocatedPod(next);
     this.wake();

@@ -109,7 +109,9 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     if (c.req.method === "HEAD") await response.body?.cancel();
     return response;
   });
-  app.get("/runningpods/", needs(["pods", "proxy"]), async () => Response.json(await runningPods(runtime)));
+  app.on("GET", ["/runningpods", "/runningpods/"], needs(["pods", "proxy"]), async () =>
+    Response.json(await runningPods(runtime)),
+  );
   app.get("/pods", needs(["pods", "proxy"]), () =>
     Response.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: [...options.pods()] }),
   );

@@ -7,7 +7,7 @@ import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
 import { pageBytesOf } from "../node/huge-pages.ts";
-import { specOf, units } from "../pod/pod-spec.ts";
+import { specOf, units, usedVolumesOf } from "../pod/pod-spec.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 import { podCgroupOf } from "../resize/sizes.ts";
@@ -90,7 +90,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     async setUp(pod, facts, signal) {
       await references.synced(pod.metadata.uid!);
       const times = [await tokens.renew(pod), await certificates.renew(pod)];
-      for (const volume of specOf(pod).volumes ?? []) {
+      for (const volume of usedVolumesOf(pod)) {
         try {
           if (isPluginVolume(volume)) times.push(await storage.setUp(pod, volume, signal));
           else await setUpVolume(pod, volume, facts);
@@ -108,7 +108,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       await host.removeTree(`${options.podDirectory(podUid)}/volumes`);
     },
     emptyDirsOnDisk: (pod) =>
-      (specOf(pod).volumes ?? [])
+      usedVolumesOf(pod)
         .filter(({ emptyDir }) => emptyDir && !emptyDir.medium)
         .map((volume) => ({ name: volume.name!, path: directoryOf(pod, volume) })),
     directoryOf: (pod, name) =>
