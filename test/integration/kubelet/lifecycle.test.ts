@@ -20,6 +20,7 @@ describe("a pod", () => {
       "Initialized=True",
       "Ready=True",
       "ContainersReady=True",
+      "PodScheduled=True",
     ]);
     expect(await t.events("web")).toEqual([
       'Pulled: Container image "busybox:1.36" already present on machine and can be accessed by the pod',

@@ -115,6 +115,7 @@ function conditionsOf(input: StatusInput, { phase, ofRole }: { phase: string; of
     ...disruptionCondition(input),
     ...resizeConditions(input),
     ...restartingCondition(input),
+    { type: "PodScheduled", isTrue: true },
   ];
   return conditions.map(({ type, isTrue, reason, message, generation = pod.metadata.generation }) => ({
     type,
