@@ -62,6 +62,13 @@ async function start(spec: CSIDriverSpec = { attachRequired: false }) {
   };
 }
 
+test("the folders that the manifests of drivers mount exist before the first volume", async () => {
+  await using t = await startKubelet({ driverDirectory: "/drivers" });
+  expect([...t.host.directories]).toEqual(
+    expect.arrayContaining(["pods", "plugins", "plugins_registry"].map((name) => `/drivers/${name}`)),
+  );
+});
+
 test("a driver appears in the CSINode and on the Node while it is registered", async () => {
   await using s = await start();
   const { t, client, driver } = s;

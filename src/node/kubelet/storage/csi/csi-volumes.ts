@@ -60,8 +60,15 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   /** To be called before the Node's status is written, so that mounted volumes are never missing in it. */
-  load(): Promise<void> {
-    return this.#records.load();
+  async load(): Promise<void> {
+    const { world, host, root } = this.#options;
+    // The manifests of drivers mount these as host paths of the type `Directory`. A full disk must not prevent the start.
+    for (const directory of [`${root}/pods`, `${root}/plugins`]) {
+      await host
+        .makeDirectory(directory, 0o750)
+        .catch((error: unknown) => world.log.info("no folder for drivers", { directory, error }));
+    }
+    await this.#records.load();
   }
 
   /** For `volumesInUse` of the Node. */
