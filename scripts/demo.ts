@@ -327,10 +327,10 @@ The cluster is still running (process ${cluster.process.pid}). Go on with:
   kubectl logs deployment/web
   curl ${cluster.url}
 
-Run an image of your own, at https://shop.localhost:${cluster.httpsPort}/:
+Run an image of your own, at https://app.localhost:${cluster.httpsPort}/:
 
-  docker save shop:1 | dist/agent image load -
-  dist/agent deploy shop --image shop:1 --port 8080
+  docker save app:1 | dist/agent image load -
+  dist/agent deploy app --image app:1 --port 8080
 
 End the cluster with:
 

@@ -71,6 +71,13 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
       await must("delete", "deploy,svc", "worker");
     }, 120_000);
 
+    test("a broken update leaves the previous version serving", async () => {
+      const broken = await cli("deploy", "shop", "--image", busyboxImage, "--port", "8080", "--", "/no/such");
+      expect(broken.stderr).toMatch(/cannot be started[^]*The previous version still serves/);
+      await deployShop("-e", "GREETING=hello");
+      await eventually("the broken pod is gone", async () => !(await shopPod()).includes("\n"));
+    }, 120_000);
+
     test("does not take over objects of others", async () => {
       const { stderr } = await cli("deploy", "kubernetes", "--image", busyboxImage, "--port", "80");
       expect(stderr).toContain('service/kubernetes exists, and "agent deploy" has not made it');

@@ -16,7 +16,6 @@ export interface CheckOptions extends ConnectionOptions {
   readonly join?: string;
   readonly dataDir?: string;
   readonly config?: string;
-  readonly port?: string;
   readonly output?: "table" | "json" | "yaml";
 }
 
@@ -57,7 +56,6 @@ async function ofMachine(options: CheckOptions) {
   const {
     machine: _,
     join,
-    port,
     output: _output,
     kubeconfig: _kubeconfig,
     context: _context,
@@ -70,10 +68,7 @@ async function ofMachine(options: CheckOptions) {
   } as NodeSettings;
   const { dataDirectory } = await resolveConfig(settings);
   const file = flags.config ? undefined : readNodeFile(dataPaths(dataDirectory).node);
-  return checkMachine(
-    await resolveConfig({ runtime: file?.runtime, apiPort: port ?? file?.apiPort, ...settings }),
-    join,
-  );
+  return checkMachine(await resolveConfig({ runtime: file?.runtime, apiPort: file?.apiPort, ...settings }), join);
 }
 
 /** Of more nodes, only those with a finding are listed. */

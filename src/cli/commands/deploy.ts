@@ -124,7 +124,7 @@ async function explainFailure(run: Run, { isDone, readyPods, problems }: Rollout
   const { name } = run.application;
   const crashed = problems.find(({ code }) => code === "PodCrashing" || code === "PodExiting")?.pods?.names[0];
   const lines = crashed === undefined ? [] : await lastLogLines(run, crashed);
-  const meanwhile = !isDone && readyPods > 0 ? ` Pods that serve meanwhile: ${readyPods}.` : "";
+  const meanwhile = !isDone && readyPods > 0 ? " The previous version still serves." : "";
   return [
     ...problems.map((problem) => formatProblem(problem, Date.now())),
     ...(lines.length > 0 ? [`Its last output:\n${lines.map((line) => `  ${oneLine(line)}\n`).join("")}`] : []),

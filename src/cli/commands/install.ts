@@ -40,7 +40,8 @@ export async function install(io: Io, { join: peer, binDir, check, ...settings }
       `  settings     /etc/kubun/config.yaml\n` +
       `  data         ${config.dataDirectory}\n` +
       `  log          journalctl -u kubun\n` +
-      `Next:\n\n  sudo agent ${isWorker ? "status" : "get nodes"}\n\n`,
+      `Next:\n\n  sudo agent ${isWorker ? "status" : "get nodes"}\n\n` +
+      (joining || isWorker ? "" : "To run an image of your own:\n\n  docker save IMAGE | sudo agent image load -\n\n"),
   );
   return 0;
 }

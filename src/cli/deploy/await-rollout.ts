@@ -13,6 +13,7 @@ import { withProgress } from "../terminal/progress.ts";
 
 export interface RolloutOutcome {
   readonly isDone: boolean;
+  /** After a failure, only those of earlier versions. */
   readonly readyPods: number;
   /** Can be empty after the time limit. */
   readonly problems: readonly Problem[];
@@ -34,7 +35,8 @@ export function awaitRollout(io: Io, session: Session, name: ObjectName, timeout
       const pods = await newestPods(session, deployment);
       const problems = pods ? await problemsOf(io, session, deployment, pods) : [];
       if (performance.now() >= endMs || problems.some(({ code }) => !curedByWaiting.has(code))) {
-        return { isDone: false, readyPods, problems };
+        const { replicas = 0, updatedReplicas = 0 } = deployment.status ?? {};
+        return { isDone: false, readyPods: Math.min(readyPods, replicas - updatedReplicas), problems };
       }
       for (const problem of problems.filter(({ id }) => !told.has(id))) {
         told.add(problem.id);

@@ -14,9 +14,11 @@ export function paragraph(head: string, text: string): string {
   return `${head}${lines.join(`\n${" ".repeat(head.length)}`)}\n`;
 }
 
-/** A command as this user must type it: with `sudo` if the present one was run with it. */
+/** A command as this user must type it: with `sudo`, and with a path such as `dist/agent`, if the present one has them. */
 export function asTyped(command: string): string {
-  return process.env["SUDO_USER"] ? command.replace(/(^|\| )agent /g, "$1sudo agent ") : command;
+  const path = /^[^/].*\/agent$/.test(process.argv0) ? shellWord(process.argv0) : "agent";
+  const program = process.env["SUDO_USER"] ? `sudo ${path}` : path;
+  return command.replace(/(?<=^|\| )agent(?= )/g, () => program);
 }
 
 /** A word for a shell. */

@@ -173,7 +173,6 @@ function defineCheck(program: AgentCommand, io: Io): void {
     command.option(flag, description);
   }
   command
-    .addOption(command.createOption("--port <port>").hideHelp())
     .examples("sudo agent check", "sudo agent check --join 10.0.0.5", "agent check -o json")
     .runs(async (_words, options) => (await import("../commands/check.ts")).check(io, options));
 }
