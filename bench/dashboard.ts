@@ -11,6 +11,7 @@ import { ensureTool } from "../scripts/tools.ts";
 import { resourceReferences } from "../src/api/client/index.ts";
 import { startHollowNodes } from "../src/lab/hollow/index.ts";
 import { createSystemWorld } from "../src/lib/base/edge.ts";
+import { startCommand, visit } from "../test/e2e/dashboard/sample.ts";
 import { launchBrowser, type Page } from "../test/support/browser.ts";
 import { Cluster } from "../test/support/cluster.ts";
 import { eventually } from "../test/support/eventually.ts";
@@ -20,8 +21,6 @@ import { timeAll } from "./support/timing.ts";
 
 const chromium = await ensureTool("chromium");
 await enterOwnNetwork();
-process.env.KUBUN_E2E = "1";
-const { startCommand, visit } = await import("../test/e2e/dashboard/sample.ts");
 
 const [podCount, replacements, minutes] = [
   numberFlag("--pods", 10_000),
@@ -31,7 +30,7 @@ const [podCount, replacements, minutes] = [
 const nodeCount = Math.ceil(podCount / 100);
 const { pods, serviceAccounts } = resourceReferences;
 
-await using cluster = new Cluster(["--api-only"]);
+await using cluster = new Cluster(["--runtime", "simulated", "--disable", "kubelet,proxy,dns,scheduler,controllers,ingress"]);
 await cluster.start();
 const client = await clientOf(cluster);
 await client.create(serviceAccounts, { metadata: { name: "bench", namespace: "default" } });
@@ -72,10 +71,12 @@ await devTools.send("Network.setCacheDisabled", { cacheDisabled: true });
 const overviewMs = await timeUntil(page, "", "h1", ".notice.good, .problems");
 const listMs = await timeUntil(page, "objects/pods", ".row-link", "[role=table][aria-busy=false]");
 const frames = await scroll(page);
+console.error({ overviewMs, listMs, frames });
 const heapMegabytes = [await heap()];
 for (let minute = 0; minute < minutes; minute++) {
   await Bun.sleep(60_000);
   heapMegabytes.push(await heap());
+  console.error(`minute ${minute + 1}: heap ${heapMegabytes.at(-1)!.toFixed(1)} MB`);
 }
 clearInterval(churn);
 await hollow.stop();

@@ -6,13 +6,13 @@
  */
 import { enterOwnNetwork } from "../bench/support/agent.ts";
 import { numberFlag } from "../bench/support/flags.ts";
+import { goTo, startCommand, startShop, visit } from "../test/e2e/dashboard/sample.ts";
 import { launchBrowser } from "../test/support/browser.ts";
 import { ensureTool } from "./tools.ts";
 
 const [chromium, kubectl] = await Promise.all([ensureTool("chromium"), ensureTool("kubectl"), ensureTool("busybox")]);
-Object.assign(process.env, { KUBUN_KUBECTL: kubectl, KUBUN_E2E: "1" });
+process.env.KUBUN_KUBECTL = kubectl;
 await enterOwnNetwork();
-const { goTo, startCommand, startShop, visit } = await import("../test/e2e/dashboard/sample.ts");
 
 /** The address of each picture, and an element that appears last. */
 const pictures = {

@@ -126,6 +126,8 @@ export const english = {
   lastSeen: "Last seen",
   warningsOnly: "Warnings only",
   noEvents: "No Events.",
+  fields: "Fields",
+  moreInYaml: "The tab YAML has the rest.",
   metadata: "Metadata",
   created: "Created",
   deletion: "Deletion",

@@ -275,6 +275,8 @@ export const korean: Texts = {
   lastSeen: "최근 발생",
   warningsOnly: "경고만",
   noEvents: "이벤트가 없습니다.",
+  fields: "필드",
+  moreInYaml: "나머지는 YAML 탭에 있습니다.",
   metadata: "메타데이터",
   created: "생성",
   deletion: "삭제",

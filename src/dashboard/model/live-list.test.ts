@@ -78,12 +78,15 @@ test("a watch that ends goes on after its last bookmark, and one that has expire
 test("the items outlast a lost connection, but not a revoked right", async () => {
   const { lists, watches, published, pass, answer, shown } = setUp();
   await answer(["a"]);
-  watches[0]!.reject(new Error("no answer"));
+  watches[0]!.reject(new Error("refused"));
   await pass(1_000);
+  expect(published.at(-1)!.error).toBeUndefined();
+  lists[1]!.reject(new Error("no answer"));
+  await pass(2_000);
   expect([shown(), published.at(-1)!.error]).toEqual([["a"], new Error("no answer")]);
-  lists[1]!.reject(forbidden({ group: "", resource: "pods" }, "", "no"));
+  lists[2]!.reject(forbidden({ group: "", resource: "pods" }, "", "no"));
   await pass(10_000);
-  expect([shown(), lists.length]).toEqual([[], 2]);
+  expect([shown(), lists.length]).toEqual([[], 3]);
 });
 
 test("a silent connection is given up, and so is everything after stop", async () => {

@@ -62,27 +62,31 @@ export class LiveList<T extends KubeObject> {
     this.#cancelPause?.();
   }
 
+  /**
+   * A refused watch is no error: browsers do not tell its reason, but the next list does. If lists work and watches do
+   * not, the list is read every few seconds.
+   */
   async #run(): Promise<void> {
-    const { signal } = this.#stopped;
-    for (let failures = 0; !signal.aborted;) {
-      try {
-        if (this.#resourceVersion === undefined) await this.#list();
-        if (this.#source.watch === undefined) return;
-        await this.#watch();
-        failures = 0;
-      } catch (error) {
-        if (signal.aborted) return;
-        // Browsers do not tell why a WebSocket was refused. The next list does.
-        this.#resourceVersion = undefined;
-        this.#error = error;
-        // The user must not go on seeing what a revoked right has shown.
-        if (isRefusal(error)) this.#objects = new Map();
-        this.#changed();
-        if (this.#source.watch === undefined) return;
-        failures += 1;
-      }
+    for (let failures = 0; !this.#stopped.signal.aborted;) {
+      if (this.#resourceVersion === undefined) await this.#list().catch((error: unknown) => this.#fail(error));
+      if (this.#source.watch === undefined) return;
+      const hasWatched =
+        this.#error === undefined &&
+        (await this.#watch().then(
+          () => true,
+          () => false,
+        ));
+      if (!hasWatched) this.#resourceVersion = undefined;
+      failures = hasWatched ? 0 : failures + 1;
       await sleep(this.#clock, isRefusal(this.#error) ? 60_000 : Math.min(250 * 2 ** failures, retryMaxMs));
     }
+  }
+
+  #fail(error: unknown): void {
+    this.#error = error;
+    // The user must not go on seeing what a revoked right has shown.
+    if (isRefusal(error)) this.#objects = new Map();
+    this.#changed();
   }
 
   /** The first list grows on the screen. A later one replaces the old one when it is complete. */

@@ -6,6 +6,7 @@ import type { Pod } from "../../api/types/core.v1.ts";
 import { languages, preferredLanguage } from "../languages/index.ts";
 import { drainPlan } from "./changes.ts";
 import { applicationOf, nameOfImage } from "./deploy-form.ts";
+import { fieldsOf } from "./fields.ts";
 import { matcherOf, sortedBy } from "./filter.ts";
 import { formatBytes, formatCores } from "./format.ts";
 import { highlighted, linesMax, LogReader, withLines } from "./log-lines.ts";
@@ -111,6 +112,19 @@ test("series that are measured at different seconds add up without dents", () =>
     minutes.map((minute) => [minute * 60_000 + offsetMs, 1, 10] as const);
   expect(sumOfSeries([series(0, [0, 1, 2, 3, 4]), series(20_000, [0, 1])]).map(([, cores]) => cores)).toEqual([
     2, 2, 2, 1, 1,
+  ]);
+});
+
+test("any object is a list of fields", () => {
+  const object = {
+    kind: "Role",
+    metadata: { name: "a" },
+    rules: [{ apiGroups: ["", "apps"] }],
+    status: { conditions: [{}], on: false, more: 1 },
+  };
+  expect(fieldsOf(object, 2)).toEqual([
+    ["rules[0].apiGroups", '"", apps'],
+    ["status.on", "false"],
   ]);
 });
 

@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import type { BrowserContextOptions } from "playwright-core";
 import type { Browser, Page } from "../../support/browser.ts";
+import { agentPath, Cluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/eventually.ts";
-import { agentPath, Cluster } from "../harness.ts";
 import { importBusybox } from "../images.ts";
 
 export const serverOrigin = "https://127.0.0.1:6443";

@@ -39,8 +39,11 @@ export class Person {
   /** An icon in the row of an object. */
   async act(name: string, action: string): Promise<void> {
     const row = this.page.getByRole("row").filter({ has: this.page.getByRole("link", { name, exact: true }) });
+    const icon = row.getByLabel(action, { exact: true });
+    // Rows move away from the pointer while their lists arrive.
+    await this.page.locator("[role=table][aria-busy=false]").waitFor();
     await row.hover();
-    await this.click(row.getByLabel(action, { exact: true }));
+    await this.click(icon);
   }
 
   press(name: string | RegExp): Promise<void> {
@@ -139,6 +142,7 @@ export const tasks: Readonly<Record<string, (person: Person) => Promise<void>>> 
     await person.page.getByLabel("Container web").fill("kubun.local/busybox:2");
     await person.confirm("Set image");
     await person.finds("deploy/web", image, "kubun.local/busybox:2");
+    await person.finds("deploy/web", ".metadata.annotations.deployment\\.kubernetes\\.io/revision", "2");
   },
   async "roll back"(person) {
     await person.open("Workloads");
@@ -151,6 +155,7 @@ export const tasks: Readonly<Record<string, (person: Person) => Promise<void>>> 
     await person.act("database", "Restart");
     await person.confirm("Restart");
     await person.finds("statefulset/database", ".spec.template.metadata.annotations", /restartedAt/);
+    await person.cluster.must(["rollout", "status", "-n", "shop", "statefulset/database"]);
   },
   async "edit YAML, with a diff before"(person) {
     await person.open("ConfigMaps");

@@ -2,7 +2,7 @@
 import { useMemo } from "preact/hooks";
 import { keyOf, type KubeObject } from "../../../api/index.ts";
 import type { Event, Pod } from "../../../api/types/core.v1.ts";
-import { matcherOf, perObject } from "../../model/filter.ts";
+import { matcherOf, perObject, sortedBy } from "../../model/filter.ts";
 import { formatBytes, formatCores } from "../../model/format.ts";
 import type { ListState } from "../../model/live-list.ts";
 import { known } from "../../model/resources.ts";
@@ -97,30 +97,30 @@ export const eventText = perObject(({ metadata, type, reason, message, involvedO
   `${metadata.namespace} ${type} ${reason} ${kind}/${name} ${message}`.toLowerCase(),
 );
 
-interface EventTableProps {
+export function EventTable({
+  list,
+  rows = list.items,
+}: {
   readonly list: ListState<Event>;
   readonly rows?: readonly Event[];
-  /** All Events are about the object of the page. */
-  readonly isOfOne?: boolean;
-}
-
-export function EventTable({ list, rows = list.items, isOfOne }: EventTableProps) {
+}) {
   const columns = useMemo(
     (): readonly Column<Event>[] => [
-      ...(isOfOne
-        ? []
-        : [{ title: t.object, width: 2.2, value: ({ involvedObject: { kind, name } }: Event) => `${kind}/${name}` }]),
       {
-        ...{ title: t.reason, width: 180, isEssential: true, value: ({ reason }) => reason },
-        cell: ({ type, reason }) => (
-          <Status tone={type === "Warning" ? "busy" : "idle"}>
-            {type === "Warning" && <span class="hidden">{t.severities.warning} </span>}
-            {reason}
-          </Status>
-        ),
+        title: t.object,
+        width: 2.6,
+        isEssential: true,
+        value: ({ involvedObject: { kind, name } }) => `${kind}/${name}`,
       },
-      { title: t.message, width: 5, isEssential: true, value: ({ message }) => message },
-      { title: t.times, width: 76, isDescending: true, value: ({ series, count }) => series?.count ?? count ?? 1 },
+      {
+        title: t.reason,
+        width: 170,
+        isEssential: true,
+        value: ({ reason }) => reason,
+        cell: (event) => <EventReason event={event} />,
+      },
+      { title: t.message, width: 5, value: ({ message }) => message },
+      { title: t.times, width: 72, isDescending: true, value: timesOf },
       {
         title: t.lastSeen,
         width: 100,
@@ -129,12 +129,10 @@ export function EventTable({ list, rows = list.items, isOfOne }: EventTableProps
         cell: (event) => <Age time={lastSeenMs(event)} />,
       },
     ],
-    [isOfOne],
+    [],
   );
-  const hrefOfEvent = (event: Event) => {
-    const place = isOfOne ? placeOf(known.events, event.metadata) : placeOfReference(event.involvedObject);
-    return place && hrefOf(place);
-  };
+  const hrefOfEvent = ({ involvedObject, metadata }: Event) =>
+    hrefOf(placeOfReference(involvedObject) ?? placeOf(known.events, metadata));
   return (
     <Table
       label={t.events}
@@ -144,5 +142,38 @@ export function EventTable({ list, rows = list.items, isOfOne }: EventTableProps
       hrefOf={hrefOfEvent}
       empty={t.noEvents}
     />
+  );
+}
+
+const eventsMax = 15;
+
+/** The newest Events of one object, with their whole messages. */
+export function EventList({ events }: { readonly events: readonly Event[] }) {
+  return (
+    <ul class="entries">
+      {sortedBy(events, lastSeenMs, true)
+        .slice(0, eventsMax)
+        .map((event) => (
+          <li key={keyOf(event)} class="labelled">
+            <EventReason event={event} />
+            <div lang="en">{event.message}</div>
+            <span class="muted">
+              {timesOf(event) > 1 && `${timesOf(event)}× · `}
+              <Age time={lastSeenMs(event)} as={t.ago} />
+            </span>
+          </li>
+        ))}
+    </ul>
+  );
+}
+
+const timesOf = ({ series, count }: Event) => series?.count ?? count ?? 1;
+
+function EventReason({ event: { type, reason } }: { readonly event: Event }) {
+  return (
+    <Status tone={type === "Warning" ? "busy" : "idle"}>
+      {type === "Warning" && <span class="hidden">{t.severities.warning} </span>}
+      {reason}
+    </Status>
   );
 }

@@ -143,6 +143,11 @@ class Row<T> extends Component<RowProps<T>, RowState> {
   }
 
   readonly handlers = {
+    // The whole row acts as its link, but its text can still be selected.
+    onClick: ({ target, currentTarget }: MouseEvent) => {
+      if ((target as Element).closest("a, .row-actions") || !getSelection()?.isCollapsed) return;
+      (currentTarget as Element).querySelector<HTMLElement>(".row-link")?.click();
+    },
     onPointerEnter: ({ pointerType }: PointerEvent) => this.setState({ isPointed: pointerType === "mouse" }),
     onPointerLeave: () => this.setState({ isPointed: false }),
     onFocusIn: ({ target }: FocusEvent) => this.setState({ hasFocus: (target as Element).matches(":focus-visible") }),

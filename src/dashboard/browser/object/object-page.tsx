@@ -2,11 +2,12 @@
 import { useRef } from "preact/hooks";
 import { type ConditionLike, groupVersion, type KubeObject, labelPairs } from "../../../api/index.ts";
 import { shownAnnotations } from "../../model/changes.ts";
+import { fieldsOf } from "../../model/fields.ts";
 import { known, type Resource } from "../../model/resources.ts";
 import { formatRoute, type ObjectPlace, type TabName } from "../../model/routes.ts";
 import { Age, Card, chips, Empty, Facts, Failure, lazy, Loading, ObjectLink, Page } from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
-import { EventTable } from "../components/object-tables.tsx";
+import { EventList } from "../components/object-tables.tsx";
 import { useObjects } from "../state/lists.ts";
 import { hrefOf, isPast, listOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -71,12 +72,12 @@ function useTyped(resource: Resource, item: KubeObject | undefined): KubeObject 
 }
 
 function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
-  const { Summary, podsOf } = viewOf(props.resource);
+  const { Summary = Fields, podsOf } = viewOf(props.resource);
   if (tab === "yaml") return <Edit {...props} />;
   if (tab === "summary")
     return (
       <>
-        {Summary && <Summary {...props} />}
+        <Summary {...props} />
         <ObjectEvents {...props} />
         <Common {...props} />
       </>
@@ -90,13 +91,28 @@ function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
   );
 }
 
+const fieldsMax = 40;
+
+/** For kinds without a view of their own. */
+function Fields({ object }: ViewProps) {
+  const fields = fieldsOf(object, fieldsMax + 1);
+  if (fields.length === 0) return null;
+  return (
+    <div class="fields">
+      <Card title={t.fields} aside={fields.length > fieldsMax && <span class="muted">{t.moreInYaml}</span>}>
+        <Facts facts={fields.slice(0, fieldsMax)} />
+      </Card>
+    </div>
+  );
+}
+
 function ObjectEvents({ resource: { kind }, object: { metadata } }: ViewProps) {
   // Kubelets put the name of their node where its uid belongs, so the name selects.
   const fieldSelector = `involvedObject.kind=${kind},involvedObject.name=${metadata.name!.replace(/[\\,=]/g, "\\$&")}`;
   const list = useObjects(known.events, { namespace: metadata.namespace ?? "", fieldSelector });
   return list.items.length > 0 ? (
     <Card title={t.events}>
-      <EventTable list={list} isOfOne />
+      <EventList events={list.items} />
     </Card>
   ) : null;
 }

@@ -39,7 +39,7 @@ export function Placement({ pod }: { readonly pod: Pod }) {
 
 function NodeEntry({ node, failures }: NodeExplanation) {
   return (
-    <li class="placement">
+    <li class="labelled">
       <Status tone={failures.length === 0 ? "good" : "bad"}>
         <ObjectLink to={{ kind: "Node", name: node }} />
       </Status>

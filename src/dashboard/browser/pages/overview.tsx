@@ -12,7 +12,7 @@ import { EventTable } from "../components/object-tables.tsx";
 import { ProblemList } from "../components/problems.tsx";
 import { UsageCharts } from "../components/usage.tsx";
 import { subjectOf, useMeasurements } from "../state/measurements.ts";
-import { hrefOf, listOf, namespace } from "../state/navigation.ts";
+import { hrefOf, isPast, listOf, namespace } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { type Findings, useProblems } from "../state/problems.ts";
 
@@ -53,7 +53,8 @@ export function Overview() {
 
 /** Says that nothing is wrong only about what the user may read. */
 function Verdict({ problems, isComplete, refused, error }: Findings) {
-  if (error) return <Failure error={error} />;
+  // In the present, the notice about the connection says it already.
+  if (error) return isPast.value ? <Failure error={error} /> : null;
   if (refused.includes("pods"))
     return <Notice tone="idle">{namespace.value === "" ? t.chooseNamespace : t.mayNotReadPods}</Notice>;
   if (!isComplete) return problems.length === 0 ? <Loading /> : null;

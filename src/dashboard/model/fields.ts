@@ -1,0 +1,30 @@
+/** The fields of an object of any kind, as a list. */
+import type { KubeObject } from "../../api/index.ts";
+import { isJsonObject } from "../../lib/base/index.ts";
+
+export type FieldValue = readonly [path: string, text: string];
+
+const textLengthMax = 300;
+
+/** Such as `["spec.ports[0].port", "80"]`. Without type, metadata and conditions, which every page shows elsewhere. */
+export function fieldsOf(
+  { apiVersion: _version, kind: _kind, metadata: _metadata, ...rest }: KubeObject,
+  count: number,
+): readonly FieldValue[] {
+  return [...leaves(rest, "").take(count)];
+}
+
+function* leaves(value: unknown, path: string): Generator<FieldValue, undefined> {
+  if (path === "status.conditions" || value === null) return;
+  if (isJsonObject(value)) {
+    for (const [key, item] of Object.entries(value)) yield* leaves(item, path === "" ? key : `${path}.${key}`);
+  } else if (Array.isArray(value) && value.some((item) => typeof item === "object")) {
+    for (const [index, item] of value.entries()) yield* leaves(item, `${path}[${index}]`);
+  } else {
+    const text = [value]
+      .flat()
+      .map((item) => (item === "" ? '""' : item))
+      .join(", ");
+    yield [path, text.length > textLengthMax ? `${text.slice(0, textLengthMax)}…` : text];
+  }
+}
