@@ -2,6 +2,7 @@
 import { aggregateRequests, keyOf, parseTime } from "../../api/index.ts";
 import type { Node, Pod } from "../../api/types/core.v1.ts";
 import type { NodeMetrics, PodMetrics } from "../../api/types/metrics.v1beta1.ts";
+import { perObject } from "./filter.ts";
 import { amountOf } from "./format.ts";
 
 export interface Amounts {
@@ -24,11 +25,11 @@ export function amountsOf(list: Readonly<Record<string, string | number>> | unde
 
 export const allocatableOf = (node: Node): Amounts => amountsOf(node.status?.allocatable);
 
-export function requestsOf(pod: Pod): Amounts {
+export const requestsOf = perObject((pod: Pod): Amounts => {
   const requests = aggregateRequests(pod.spec!);
   const amount = (name: string) => Number(requests.get(name)?.nanos ?? 0) / 1e9;
   return { cores: amount("cpu"), bytes: amount("memory") };
-}
+});
 
 export interface Measurement extends Amounts {
   readonly timeMs: number;
