@@ -30,7 +30,12 @@ const [podCount, replacements, minutes] = [
 const nodeCount = Math.ceil(podCount / 100);
 const { pods, serviceAccounts } = resourceReferences;
 
-await using cluster = new Cluster(["--runtime", "simulated", "--disable", "kubelet,proxy,dns,scheduler,controllers,ingress"]);
+await using cluster = new Cluster([
+  "--runtime",
+  "simulated",
+  "--disable",
+  "kubelet,proxy,dns,scheduler,controllers,ingress",
+]);
 await cluster.start();
 const client = await clientOf(cluster);
 await client.create(serviceAccounts, { metadata: { name: "bench", namespace: "default" } });

@@ -46,7 +46,9 @@ async function checkServer({ client, server }: Session): Promise<string> {
   const response = await client.raw("/apis/authentication.k8s.io/v1/selfsubjectreviews", review);
   await client.raw("/ui/", { method: "HEAD" }).catch((error: unknown) => {
     if (!(error instanceof ApiError)) throw error;
-    throw new UsageError(`${server} serves no dashboard; it is not kubun, or was started with --api-only or "--disable web"`);
+    throw new UsageError(
+      `${server} serves no dashboard; it is not kubun, or was started with --api-only or "--disable web"`,
+    );
   });
   return ((await response.json()) as SelfSubjectReview).status?.userInfo?.username ?? "";
 }

@@ -31,7 +31,7 @@ export interface ListSource<T extends KubeObject> {
 
 /** The first page fills a screen, and is small to be fast. */
 const firstPageSize = 100;
-const pageSize = 1_000;
+const pageSize = 2_500;
 /** Changes are published at most this often, so that a busy cluster leaves time for scrolling. */
 export const publishPeriodMs = 400;
 const watchSeconds = 300;
