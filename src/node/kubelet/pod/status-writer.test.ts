@@ -103,3 +103,13 @@ test("accepts the form in which the server stores a status, but corrects changes
   await writer.written("u");
   expect(writes).toHaveLength(2);
 });
+
+test("a status is written after a time-out that is followed by a conflict", async () => {
+  const { world, writer, writes, pod } = setUp([504, 409]);
+  writer.set(pod(), ready("2026-01-01T00:00:00Z"));
+  for (let round = 0; round < 100 && writes.length === 0; round++) {
+    await new Promise((resolve) => setImmediate(resolve));
+    await world.advance(100);
+  }
+  expect(writes.map(({ phase }) => phase)).toEqual(["Running"]);
+});

@@ -26,7 +26,8 @@ interface PodEntry {
   running: Promise<void> | undefined;
   dirty: boolean;
   attempts: number;
-  cancelRetry: Cancel;
+  /** Undefined unless a retry is due. */
+  cancelRetry: Cancel | undefined;
 }
 
 const retryInitialMs = 100;
@@ -44,9 +45,11 @@ export function createStatusWriter(options: {
 
   function pump(uid: string, entry: PodEntry): void {
     if (entry.running || stopped) return;
+    entry.cancelRetry?.();
+    entry.cancelRetry = undefined;
     entry.running = write(uid, entry).finally(() => {
       entry.running = undefined;
-      if (entry.dirty && entries.get(uid) === entry && entry.attempts === 0) pump(uid, entry);
+      if (entry.dirty && entries.get(uid) === entry && !entry.cancelRetry) pump(uid, entry);
     });
   }
 
@@ -85,6 +88,7 @@ export function createStatusWriter(options: {
   function retryLater(uid: string, entry: PodEntry): void {
     const delayMs = Math.min(retryInitialMs * 2 ** entry.attempts++, retryMaxMs);
     entry.cancelRetry = world.clock.after(delayMs, () => {
+      entry.cancelRetry = undefined;
       entry.attempts = Math.min(entry.attempts, 10);
       if (entries.get(uid) === entry) pump(uid, entry);
     });
@@ -102,7 +106,7 @@ export function createStatusWriter(options: {
           running: undefined,
           dirty: false,
           attempts: 0,
-          cancelRetry: () => undefined,
+          cancelRetry: undefined,
         };
         entries.set(uid, entry);
       }
@@ -119,13 +123,13 @@ export function createStatusWriter(options: {
       }
     },
     forget(podUid) {
-      entries.get(podUid)?.cancelRetry();
+      entries.get(podUid)?.cancelRetry?.();
       entries.delete(podUid);
     },
     async stop() {
       stopped = true;
       const writing = [...entries.values()].map(({ running }) => running);
-      for (const entry of entries.values()) entry.cancelRetry();
+      for (const entry of entries.values()) entry.cancelRetry?.();
       entries.clear();
       await Promise.all(writing);
     },
