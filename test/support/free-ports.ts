@@ -1,11 +1,21 @@
-/** Free TCP ports, for programs that cannot listen on port 0. */
-export function freePorts(count: number): readonly number[] {
-  const listeners = Array.from({ length: count }, () =>
-    Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } }),
-  );
-  const ports = listeners.map(({ port }) => port);
-  for (const listener of listeners) listener.stop(true);
-  return ports;
-}
+/**
+ * Free TCP ports, for programs that cannot listen on port 0. They lie below the range from which the kernel gives ports
+ * to other sockets, so they also stay free while their program starts or restarts.
+ */
+const range = { first: 20_000, count: 10_000 };
+/** Test files that run in parallel begin at different places. */
+let position = Math.floor(Math.random() * range.count);
 
-export const freePort = (): number => freePorts(1)[0]!;
+export const freePorts = (count: number): readonly number[] => Array.from({ length: count }, freePort);
+
+export function freePort(): number {
+  for (let attempt = 1; ; attempt++) {
+    const port = range.first + (position++ % range.count);
+    try {
+      Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } }).stop(true);
+      return port;
+    } catch (error) {
+      if (attempt === range.count) throw error;
+    }
+  }
+}

@@ -5,19 +5,13 @@ import { readSysctl } from "../../../lib/netlink/index.ts";
 import { planService, type Frontend } from "../plan.ts";
 import { UserspaceDataplane } from "./userspace.ts";
 import { service, slice, testNode } from "../../../../test/netns/objects.ts";
+import { freePort } from "../../../../test/support/free-ports.ts";
 import { EndpointChooser } from "../rules/sessions.ts";
 
 const world = createSystemWorld({ level: "error" });
 const hostname = "127.0.0.1";
 const hasIpv6Loopback = readSysctl("net/ipv6/conf/lo/disable_ipv6") === "0";
 if (!hasIpv6Loopback) console.log("skipped: the userspace dataplane of IPv6, which this machine has switched off");
-
-/** A port that is free now; the kernel does not hand it out again at once. */
-function freePort(): number {
-  const listener = Bun.listen({ hostname, port: 0, socket: { data() {} } });
-  listener.stop(true);
-  return listener.port;
-}
 
 function frontend(port: number, endpoints: readonly { port: number }[], protocol: "TCP" | "UDP" = "TCP"): Frontend {
   const of = service("web", "10.43.0.80", [{ nodePort: port, protocol }], { type: "NodePort" });
