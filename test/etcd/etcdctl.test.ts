@@ -161,9 +161,11 @@ describe.skipIf(etcdctl === undefined)("etcdctl", () => {
     void watch.stdin.write("progress\n");
     await watch.stdin.flush();
     expect(await take(lines, 2)).toEqual(["progress notify: 1", "progress notify: 1"]);
-    await write(storage, put("a", "1"), put("b", "2"), put("c", "3"));
-    const seen = await take(lines, 6);
-    expect([seen.slice(0, 3).join(" "), seen.slice(3).join(" ")].sort()).toEqual(["PUT a 1", "PUT b 2"]);
+    // Each watch prints line by line, so events of both at once would be mixed.
+    await write(storage, put("a", "1"), put("c", "3"));
+    expect(await take(lines, 3)).toEqual(["PUT", "a", "1"]);
+    await write(storage, put("b", "2"));
+    expect(await take(lines, 3)).toEqual(["PUT", "b", "2"]);
     watch.kill();
     await watch.exited;
   });

@@ -198,6 +198,8 @@ describe.skipIf(binary === undefined)("faults", () => {
     try {
       const storage = await createEtcdStorage({ world, endpoints: members.map(({ endpoint }) => endpoint) });
       await write(storage, put("a", "1"));
+      // Two members suffice for that write. The third has it, too, when it has answered a linearizable read.
+      await (await createEtcdStorage({ world, endpoints: [members[2]!.endpoint] })).close();
       await Promise.all(members.slice(0, 2).map((member) => member.stop()));
       const outcome = await write(storage, put("a", "2")).catch((error: unknown) => error);
       expect(["OutcomeUnknown", "NotLeader", "ProposalDropped"]).toContain((outcome as StorageError).type);

@@ -14,6 +14,8 @@ import { storageSuite } from "./suite.ts";
 setDefaultTimeout(60_000);
 /** Tests advance the clock by more than necessary; with a real clock this wait is long enough. */
 const waitMsMax = 10_000;
+/** Tests go to 9 s of a lease's 10 s. A real clock also runs during their calls, so the waits leave room for those. */
+const waitShare = 2 / 3;
 
 const binary = await toolOrReason("etcd");
 const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld().log };
@@ -46,7 +48,7 @@ if (binary === undefined) {
       get storage() {
         return storage;
       },
-      clock: { advance: (ms) => new Promise((resolve) => setTimeout(resolve, Math.min(ms, waitMsMax))) },
+      clock: { advance: (ms) => new Promise((resolve) => setTimeout(resolve, Math.min(ms * waitShare, waitMsMax))) },
       compactsPrevKv: true,
       async restart() {
         await storage.close();

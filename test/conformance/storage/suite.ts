@@ -423,16 +423,19 @@ function watches(open: Open): void {
     await using harness = await open();
     const { storage } = harness;
     const watch = new Recorder(storage, { key: "a", prevKv: true });
+    // A remote watch may begin after the first write. It is synced when it has delivered the newest revision.
+    await write(storage, put("a", "0"));
+    await watch.until(({ events }) => events.length === 1);
     const writes = ["1", "2", "3"].map((value) => write(storage, put("a", value)));
     // A compaction that runs before the writes is refused; the rest must hold all the same.
-    const compaction = errorOf(storage.compact(4));
+    const compaction = errorOf(storage.compact(5));
     await Promise.all(writes);
     expect([undefined, "FutureRevision"]).toContain(await compaction);
-    await watch.until(({ events }) => events.length === 3);
-    expect(watch.events.map(({ kv }) => kv.modRevision)).toEqual([2, 3, 4]);
+    await watch.until(({ events }) => events.length === 4);
+    expect(watch.events.map(({ kv }) => kv.modRevision)).toEqual([2, 3, 4, 5]);
     expect(watch.closed).toBeUndefined();
     if (harness.compactsPrevKv) return;
-    expect(watch.events.map(({ prevKv }) => prevKv?.modRevision)).toEqual([undefined, 2, 3]);
+    expect(watch.events.map(({ prevKv }) => prevKv?.modRevision)).toEqual([undefined, 2, 3, 4]);
   });
 
   test("filters", async () => {
@@ -443,6 +446,7 @@ function watches(open: Open): void {
     await write(storage, put("a", "1"));
     await write(storage, remove("a"));
     await write(storage, put("a", "2"));
+    await noPut.until(({ events }) => events.length > 0);
     await noDelete.until(({ events }) => events.length === 2);
     expect(noPut.lines).toEqual(["3 delete a"]);
     expect(noDelete.lines).toEqual(["2 put a=1", "4 put a=2"]);
@@ -455,12 +459,14 @@ function watches(open: Open): void {
     const unread = new Recorder(storage, { key: "a", startRevision: 1 });
     const other = new Recorder(storage, { key: "a" });
     let seen = 0;
+    const called = Promise.withResolvers<void>();
     const handle = storage.watch(
       { key: "a" },
       {
         onEvents: () => {
           seen++;
           handle.cancel();
+          called.resolve();
         },
         onClosed: () => void (seen += 100),
       },
@@ -470,6 +476,7 @@ function watches(open: Open): void {
     unread.handle.cancel();
     await write(storage, put("a", "1"));
     await write(storage, put("a", "2"));
+    await called.promise;
     await other.until(({ events }) => events.length === 2);
     expect(seen).toBe(1);
     expect([cancelled.events, cancelled.closed, unread.events]).toEqual([[], undefined, []]);
@@ -478,7 +485,7 @@ function watches(open: Open): void {
   test("a watch that throws is closed; other watches and writers are not affected", async () => {
     await using harness = await open();
     const { storage } = harness;
-    let reason: unknown = "not closed";
+    const reason = Promise.withResolvers<unknown>();
     storage.watch(
       { key: "a" },
       {
@@ -486,7 +493,7 @@ function watches(open: Open): void {
           throw new Error("broken sink");
         },
         onClosed: (error) => {
-          reason = error;
+          reason.resolve(error);
           throw new Error("broken in the end, too");
         },
       },
@@ -495,7 +502,7 @@ function watches(open: Open): void {
     expect((await write(storage, put("a", "1"))).revision).toBe(2);
     expect((await write(storage, put("a", "2"))).revision).toBe(3);
     await healthy.until(({ events }) => events.length === 2);
-    expect(reason).toMatchObject({ type: "Closed" });
+    expect(await reason.promise).toMatchObject({ type: "Closed" });
   });
 
   test("a watch sink may write and watch; all events stay in order", async () => {
