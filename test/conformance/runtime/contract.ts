@@ -374,7 +374,7 @@ export function runtimeContract(
     check("hostname, resolv.conf and shared memory belong to the sandbox", "real", async ({ runtime, run, config }) => {
       const { id, containerId } = await run({
         name: "first",
-        command: ["sh", "-c", "hostname; cat /etc/resolv.conf; echo shared > /dev/shm/note; sleep 1000"],
+        command: ["sh", "-c", "echo shared > /dev/shm/note; hostname; cat /etc/resolv.conf; sleep 1000"],
       });
       const lines = async () => {
         const text = await collectLog(runtime.readLog(containerId, { follow: false }));
@@ -415,8 +415,13 @@ export function runtimeContract(
     });
 
     check("logs: streams, long lines, tail, since, follow", "real", async ({ runtime, run }) => {
-      const script = "echo out; echo err >&2; head -c 40000 /dev/zero | tr '\\0' x; echo; printf tail";
-      const { containerId } = await run({ command: ["sh", "-c", script] });
+      const script = "echo out; echo err >&2; read x; head -c 40000 /dev/zero | tr '\\0' x; echo; printf tail";
+      const { containerId } = await run({ command: ["sh", "-c", script], stdin: true });
+      // The two streams are copied independently, so the error could otherwise become the last line of the log.
+      await followUntil(runtime, containerId, (text) => text.includes("err"));
+      const session = await runtime.attach(containerId, { stdin: true, tty: false });
+      void finish(session).catch(() => undefined);
+      await session.writeStdin(Buffer.from("go\n"));
       await untilExited(runtime, containerId);
       const records: LogRecord[] = [];
       for await (const record of runtime.readLog(containerId, { follow: true })) records.push(record);
@@ -584,8 +589,9 @@ export function runtimeContract(
         if (new TextDecoder().decode(content) === "99999") break;
       }
       const ofSandbox = async () => (await runtime.usage()).find(({ sandboxId }) => sandboxId === id)!;
-      const { cpuNs, containers } = await ofSandbox();
-      const { cpu, memory, processes } = containers.get(containerId)!;
+      const { cpu, memory, processes } = (await ofSandbox()).containers.get(containerId)!;
+      // The container may still be starting `sleep`, so only a later figure of the sandbox includes all its time.
+      const { cpuNs } = await ofSandbox();
       expect(cpu.totalNs).toBeGreaterThan(10e6);
       expect(cpuNs ?? cpu.totalNs).toBeGreaterThanOrEqual(cpu.totalNs);
       expect(memory.workingSetBytes).toBeGreaterThan(16 * 2 ** 20);

@@ -8,6 +8,7 @@ import {
   containerStatus,
   Context,
   finish,
+  followUntil,
   type RuntimeHarness,
   until,
   untilExited,
@@ -543,16 +544,18 @@ describe("recovery", () => {
     const { id } = await context.sandbox();
     const start = async (name: string, script: string) =>
       (await context.run({ name, command: ["sh", "-c", script], stdin: true, logPath: `${name}.log` }, id)).containerId;
-    const talks = await start("talks", "while :; do echo line; done");
     const ends = await start("ends", "read line; exit 3");
+    const talks = await start("talks", "while :; do echo line; done");
+    await followUntil(runtime, talks, () => true);
     expect(() => writeFileSync(ballast, new Uint8Array(64 * 1024 * 1024))).toThrow("ENOSPC");
     const session = await runtime.attach(ends, { stdin: true, tty: false });
     await session.writeStdin(new TextEncoder().encode("now\n"));
     expect(await untilExited(runtime, ends)).toMatchObject({ exitCode: 3, reason: "Error" });
     expect((await containerStatus(runtime, talks)).state).toBe("running");
     expect(await execText(runtime, talks, "echo here")).toBe("here\n");
-    rmSync(ballast);
+    // The notice is written as soon as there is space, so the log is open before.
     for await (const { content } of runtime.readLog(talks, { follow: true, tailLines: 1 })) {
+      rmSync(ballast, { force: true });
       if (/lines are missing here: the disk was full/.test(Buffer.from(content).toString())) break;
     }
     expect(() => writeFileSync(ballast, new Uint8Array(64 * 1024 * 1024))).toThrow("ENOSPC");
