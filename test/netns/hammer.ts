@@ -2,15 +2,17 @@
  * Helper processes for tests that need packets while the test changes rules.
  *   hammer.ts serve <port> <namespace>…      accepts and ends every connection in each namespace
  *   hammer.ts connect <address> <port> <namespace>   connects repeatedly until its stdin ends, then prints a line
- *     of JSON: { connects, failures, slowestMs }
+ *     of JSON: { connects, failures, slowestMs, repeatedSyns }
  */
-import { openSync } from "node:fs";
+import { openSync, readFileSync } from "node:fs";
 import { setNetworkNamespace } from "../../src/lib/linux/edge/index.ts";
 
 export interface HammerReport {
   readonly connects: number;
   readonly failures: readonly string[];
   readonly slowestMs: number;
+  /** In the whole namespace, as the kernel counts them. */
+  readonly repeatedSyns: number;
 }
 
 const [mode, ...args] = process.argv.slice(2);
@@ -54,8 +56,14 @@ async function connect(address: string, port: number, namespace: string): Promis
     slowestMs = Math.max(slowestMs, performance.now() - beganMs);
     connects++;
   }
-  process.stdout.write(`${JSON.stringify({ connects, failures, slowestMs } satisfies HammerReport)}\n`);
+  const report: HammerReport = { connects, failures, slowestMs, repeatedSyns: tcpCounter("TCPSynRetrans") };
+  process.stdout.write(`${JSON.stringify(report)}\n`);
   process.exit(0);
+}
+
+function tcpCounter(name: string): number {
+  const [names, values] = readFileSync("/proc/thread-self/net/netstat", "utf8").split("\n");
+  return Number(values!.split(" ")[names!.split(" ").indexOf(name)]);
 }
 
 if (mode === "serve") await serve(Number(args[0]), args.slice(1));

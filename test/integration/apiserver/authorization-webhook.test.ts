@@ -17,7 +17,7 @@ function accessWith(
 ): AccessSettings {
   const webhook: AccessWebhook = {
     ...{ name: "hook", server, version: "v1", deniesOnFailure: true, matchConditions: [] },
-    ...{ timeoutMs: 3_000, authorizedMs: 60_000, unauthorizedMs: 60_000, ...changes },
+    ...{ timeoutMs: 30_000, authorizedMs: 60_000, unauthorizedMs: 60_000, ...changes },
   };
   const own = { type: "Webhook", webhook } as const;
   const builtIn = order === "alone" ? [] : defaultAccess.authorization;

@@ -190,7 +190,7 @@ describe("connections", () => {
   });
 
   test("clients that are silent or slow lose their connections, and those with a request keep them", async () => {
-    const own = await listenLocally(api, { firstRequestMs: 500 });
+    const own = await listenLocally(api, { firstRequestMs: 3_000 });
     const { port } = own;
     const { certificate: cert, key } = pki.admin;
     const watch = connectTls({ host: "127.0.0.1", port, ca: pki.ca.certificate, cert, key });

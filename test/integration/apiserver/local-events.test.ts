@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import type { ApiError } from "../../../src/api/index.ts";
 import { createClient, resourceReferences, type WatchEvent } from "../../../src/api/client/index.ts";
 import type { ConfigMap } from "../../../src/api/types/core.v1.ts";
+import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
+import { until } from "../../support/eventually.ts";
 import { configMap, configMaps, mergePatch } from "./fixtures.ts";
 import { createLocalClient } from "../../../src/api/client/edge.ts";
 import { faulty } from "./faulty-storage.ts";
@@ -79,17 +81,23 @@ test("a client can shorten the time of its request", async () => {
 test("writes of one batch are answered one by one, or with a timeout", async () => {
   const { storage, faults } = faulty();
   const txn = storage.txn;
-  await using api = await startServer({ storage, limits: { requestTimeoutMs: 200 } });
+  const world = createFakeWorld();
+  await using api = await startServer({ world, storage, limits: { requestTimeoutMs: 200 } });
   const transport = (request: Request) => api.server.handle(request, admin);
   const client = createLocalClient({ transport, userAgent: "test" });
+  const release = Promise.withResolvers<void>();
   faults.txn = (request) =>
-    request.compare.some(({ key }) => key.endsWith("/stuck")) ? new Promise(() => {}) : txn(request);
+    request.compare.some(({ key }) => key.endsWith("/stuck")) ? release.promise.then(() => txn(request)) : txn(request);
   const sent = ["a", "stuck", "b"].map((name) => configMap(name, { namespace: "default", labels: undefined }));
   const before = structuredClone(sent);
   const [a, stuck, b] = sent.map((each) => client.create(resource, each as ConfigMap));
+  const code = stuck!.catch((error: unknown) => (error as ApiError).code);
+  for (const name of ["a", "b"]) await until(async () => (await api.call("GET", `${configMaps}/${name}`)).code === 200);
+  await world.advance(201);
   expect([await a, await b].map((made) => made!.metadata.name)).toEqual(["a", "b"]);
-  expect(await stuck!.catch((error: unknown) => (error as ApiError).code)).toBe(504);
+  expect(await code).toBe(504);
   expect(sent).toEqual(before);
+  release.resolve();
 });
 
 test("objects that clients of this process share are frozen in tests", async () => {

@@ -439,7 +439,7 @@ describe("webhooks that fail", () => {
     ],
   ])("have failed when the response is %s", async (_, answer, why) => {
     await using api = await startServer();
-    await configure(api, validating, "odd", failing("odd", hooks.serve("/odd", answer)));
+    await configure(api, validating, "odd", webhook("odd", hooks.serve("/odd", answer)));
     const text = outcome(await api.call("POST", configMaps, configMap("c")));
     expect(text).toStartWith(failure("odd", `received invalid webhook response: ${why}`));
   });

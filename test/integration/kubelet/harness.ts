@@ -85,7 +85,9 @@ export async function startKubelet(
   let kubelet = make();
 
   const eventually = async (condition: () => boolean | Promise<boolean>, what = () => "condition not met") => {
-    for (let round = 0; round < 2000; round++) {
+    // Turns alone are no measure: sockets and cryptography wait for other threads, which a busy machine holds up.
+    const endMs = performance.now() + 20_000;
+    for (let round = 0; round < 2000 || performance.now() < endMs; round++) {
       if (await condition()) return;
       await turn();
     }

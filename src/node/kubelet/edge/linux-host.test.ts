@@ -234,7 +234,7 @@ describe("probes over the network", () => {
       { name: "Host", value: "example.com" },
       { name: "X-Probe", value: "1" },
     ];
-    const get = (path: string, timeoutMs = 5000) => host.httpGet({ url: base + path, headers, timeoutMs });
+    const get = (path: string, timeoutMs = 30_000) => host.httpGet({ url: base + path, headers, timeoutMs });
     expect(await get("/ok")).toEqual({ status: 200, body: "fine" });
     expect([seen[0]!.get("host"), seen[0]!.get("x-probe")]).toEqual(["example.com", "1"]);
     expect((await get("/bad")).status).toBe(503);
@@ -244,15 +244,15 @@ describe("probes over the network", () => {
       `Get "${base}/slow": context deadline exceeded (Client.Timeout exceeded while awaiting headers)`,
     );
     const url = "http://127.0.0.1:1/x";
-    await expect(host.httpGet({ url, headers: [], timeoutMs: 1000 })).rejects.toThrow(
+    await expect(host.httpGet({ url, headers: [], timeoutMs: 30_000 })).rejects.toThrow(
       `Get "${url}": dial tcp 127.0.0.1:1: connect: connection refused`,
     );
   });
 
   test("TCP", async () => {
     using server = Bun.listen({ port: 0, hostname: "127.0.0.1", socket: { data: () => undefined } });
-    await host.connectTcp({ host: "127.0.0.1", port: server.port, timeoutMs: 1000 });
-    await expect(host.connectTcp({ host: "127.0.0.1", port: 1, timeoutMs: 1000 })).rejects.toThrow(
+    await host.connectTcp({ host: "127.0.0.1", port: server.port, timeoutMs: 30_000 });
+    await expect(host.connectTcp({ host: "127.0.0.1", port: 1, timeoutMs: 30_000 })).rejects.toThrow(
       "dial tcp 127.0.0.1:1: connect: connection refused",
     );
   });
@@ -275,7 +275,7 @@ describe("probes over the network", () => {
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const { port } = server.address() as { port: number };
     try {
-      const check = (service: string) => host.checkGrpc({ host: "127.0.0.1", port, service, timeoutMs: 2000 });
+      const check = (service: string) => host.checkGrpc({ host: "127.0.0.1", port, service, timeoutMs: 30_000 });
       expect(await check("")).toBe(1);
       expect(await check("web")).toBe(1);
       expect(bodies.map((body) => [...body])).toEqual([

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { appendFileSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "../../../../scripts/run.ts";
 import { testFolder } from "../../../../test/support/test-folder.ts";
@@ -21,10 +21,18 @@ beforeAll(() => {
   symlinkSync("loop", join(root, "loop"));
 });
 
-const openFiles = () => readdirSync("/proc/self/fd").length;
-let before: number;
+/** Paths only: sockets and pipes of other tests in this process are closed at any time. */
+const openFiles = (): readonly string[] =>
+  readdirSync("/proc/self/fd").flatMap((fd) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${fd}`).match(/^\/.*/) ?? [];
+    } catch {
+      return [];
+    }
+  });
+let before: readonly string[];
 beforeAll(() => void (before = openFiles()));
-afterAll(() => expect(openFiles()).toBe(before));
+afterAll(() => expect(openFiles().filter((path) => !before.includes(path))).toEqual([]));
 
 async function read(path: string): Promise<string | undefined> {
   const found = await openBelow(root, path);
