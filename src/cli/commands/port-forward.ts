@@ -127,14 +127,19 @@ async function forward(io: Io, session: Session, socket: Socket, { pod, port }: 
     const open = (streamtype: string) => connection.open({ streamtype, port: String(port), requestid: "0" });
     const [errors, data] = [await open("error"), await open("data")];
     await errors.end();
+    let written: Promise<unknown> = Promise.resolve();
     socket.on("data", (chunk: Buffer) => {
       socket.pause();
-      data.write(chunk).then(
-        () => socket.resume(),
-        () => socket.resume(),
-      );
+      // After the pod has closed the connection, input is dropped.
+      written = data
+        .write(chunk)
+        .catch(() => undefined)
+        .then(() => socket.resume());
     });
-    socket.once("end", () => void data.end().catch(() => undefined));
+    const endInput = () => void written.then(() => data.end()).catch(() => undefined);
+    // A client that sends nothing can have ended its input while the tunnel was opened.
+    if (socket.readableEnded) endInput();
+    else socket.once("end", endInput);
     const copyOutput = async () => {
       for await (const chunk of data.readable) await new Promise((resolve) => socket.write(chunk, resolve));
     };
