@@ -283,7 +283,7 @@ export const english = {
   port: "Port",
   portHint: "At which the program listens. Empty if it serves nothing.",
   host: "Host name",
-  hostHint: "It gets HTTPS at once.",
+  hostHint: "It gets HTTPS at once. Browsers warn until they trust its certificate.",
   nameRule: "Small letters, digits and hyphens",
   volumePath: "Folder to keep",
   volumeHint: "It gets a volume of 1 GiB.",

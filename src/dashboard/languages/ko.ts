@@ -430,7 +430,7 @@ export const korean: Texts = {
   port: "포트",
   portHint: "프로그램이 수신하는 포트입니다. 서버가 아니라면 비워 두세요.",
   host: "호스트 이름",
-  hostHint: "HTTPS가 바로 적용됩니다.",
+  hostHint: "HTTPS가 바로 적용됩니다. 인증서를 신뢰하기 전까지 브라우저가 경고합니다.",
   nameRule: "영문 소문자, 숫자, 하이픈",
   volumePath: "보존할 폴더",
   volumeHint: "1 GiB 볼륨이 연결됩니다.",

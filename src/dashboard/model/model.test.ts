@@ -8,7 +8,7 @@ import { drainPlan } from "./changes.ts";
 import { applicationOf, nameOfImage } from "./deploy-form.ts";
 import { fieldsOf } from "./fields.ts";
 import { matcherOf, sortedBy } from "./filter.ts";
-import { formatBytes, formatCores } from "./format.ts";
+import { formatBytes, formatCores, warningsIn } from "./format.ts";
 import { highlighted, linesMax, LogReader, withLines } from "./log-lines.ts";
 import { known } from "./resources.ts";
 import { formatRoute, parseRoute } from "./routes.ts";
@@ -125,6 +125,13 @@ test("any object is a list of fields", () => {
   expect(fieldsOf(object, 2)).toEqual([
     ["rules[0].apiGroups", '"", apps'],
     ["status.on", "false"],
+  ]);
+});
+
+test("warnings of the server are read from their header", () => {
+  expect(warningsIn(String.raw`299 - "violates \"restricted\", twice", 299 - "b"`)).toEqual([
+    'violates "restricted", twice',
+    "b",
   ]);
 });
 

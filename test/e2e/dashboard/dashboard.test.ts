@@ -101,6 +101,19 @@ describe.skipIf(!chromium)("the dashboard", () => {
     120_000,
   );
 
+  test("logs follow new lines, and warnings of the server are shown", async () => {
+    await goTo(page, "objects/pods/shop/database-0?tab=logs");
+    await person.sees("No lines yet.");
+    await cluster.must(["exec", "-n", "shop", "database-0", "--", "sh", "-c", "echo checkpoint > /proc/1/fd/1"]);
+    await person.sees("checkpoint");
+    await cluster.must(["label", "namespace", "shop", "pod-security.kubernetes.io/warn=restricted"]);
+    await goTo(page, "objects/deployments.apps/shop/payments");
+    await person.press("Restart");
+    await person.confirm("Restart");
+    const warning = page.locator(".toast", { hasText: 'would violate PodSecurity "restricted' });
+    await warning.getByRole("button", { name: "Close" }).click();
+  });
+
   describe("with the keyboard alone", () => {
     const focused = () => page.locator(":focus");
     const tabTo = async (name: string) => {

@@ -7,7 +7,7 @@ import type { Tone } from "../../model/summaries.ts";
 import { placeOfReference, type Reference } from "../state/discovery.ts";
 import { adjust, hrefOf, route, shownMs } from "../state/navigation.ts";
 import { describeError, language, t } from "../state/preferences.ts";
-import { Icon, type IconName } from "./icon.tsx";
+import { Icon, type IconName, toneIcons } from "./icon.tsx";
 
 export interface Parent {
   readonly children?: ComponentChildren;
@@ -157,7 +157,7 @@ export const chips = (texts: readonly string[]) => texts.map((text) => <span cla
 export function Notice({ tone, children }: Parent & { readonly tone: Tone }) {
   return (
     <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
-      <Icon name={tone === "good" ? "fine" : tone === "busy" ? "warning" : "critical"} />
+      <Icon name={toneIcons[tone]} />
       <div>{children}</div>
     </div>
   );

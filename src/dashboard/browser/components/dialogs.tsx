@@ -2,10 +2,10 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { clock } from "../state/clock.ts";
+import { dismiss, messages, tell } from "../state/messages.ts";
 import { describeError, t } from "../state/preferences.ts";
 import { Button, Failure, Field, type Parent } from "./basics.tsx";
-import { Icon } from "./icon.tsx";
+import { Icon, toneIcons } from "./icon.tsx";
 
 interface ModalProps extends Parent {
   readonly label: string;
@@ -108,28 +108,13 @@ export function useSubmit(act: (values: Readonly<Record<string, string>>) => Pro
   return { ...state, submit };
 }
 
-interface Message {
-  readonly text: string;
-  readonly isError: boolean;
-}
-
-const messages = signal<readonly Message[]>([]);
-const dismiss = (message: Message) => (messages.value = messages.value.filter((each) => each !== message));
-
-/** Errors stay until they are dismissed. */
-export function tell(text: string, isError = false): void {
-  const message = { text, isError };
-  messages.value = [...messages.value.slice(-2), message];
-  if (!isError) clock.after(5_000, () => dismiss(message));
-}
-
 /** Shows the error of `work`, or the message with which it resolves. */
 export async function attempt(work: Promise<string | void> | void): Promise<void> {
   try {
     const message = await work;
     if (message) tell(message);
   } catch (error) {
-    tell(describeError(error), true);
+    tell(describeError(error), "bad");
   }
 }
 
@@ -137,8 +122,8 @@ export function Messages() {
   return (
     <div class="toasts" role="status">
       {messages.value.map((message) => (
-        <div key={message} class={`toast ${message.isError ? "bad" : "good"}`}>
-          <Icon name={message.isError ? "critical" : "fine"} />
+        <div key={message} class={`toast ${message.tone}`}>
+          <Icon name={toneIcons[message.tone]} />
           <span>{message.text}</span>
           <Button look="quiet" icon="close" label={t.close} onClick={() => dismiss(message)} />
         </div>

@@ -16,6 +16,7 @@ import {
   Globe,
   HeartPulse,
   History,
+  Info,
   KeyRound,
   Layers,
   LayoutGrid,
@@ -71,10 +72,12 @@ const icons = {
     copy: Copy,
     show: Eye,
   },
-  ...{ download: Download, external: ExternalLink, next: ChevronRight, up: ArrowUp, down: ArrowDown },
+  ...{ note: Info, download: Download, external: ExternalLink, next: ChevronRight, up: ArrowUp, down: ArrowDown },
 };
 
 export type IconName = keyof typeof icons;
+
+export const toneIcons = { good: "fine", busy: "warning", bad: "critical", idle: "note" } as const;
 
 export function Icon({ name }: { readonly name: IconName }) {
   return (

@@ -1,21 +1,17 @@
 /** The logs of all containers of some pods, as one list that follows them. */
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { ApiError } from "../../../api/index.ts";
-import { sleep } from "../../../lib/base/index.ts";
 import { matcherOf } from "../../model/filter.ts";
-import { highlighted, type LogLine, LogReader, type LogSource, logSources, withLines } from "../../model/log-lines.ts";
+import { highlighted, type LogLine, type LogSource, logSources, withLines } from "../../model/log-lines.ts";
 import { known } from "../../model/resources.ts";
 import { Button, Empty, Failure, Filter, Loading, Notice, Select } from "../components/basics.tsx";
 import { useWindow } from "../components/window.ts";
-import { request, runSocket, withQuery } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
 import { type Selection, useObjects } from "../state/lists.ts";
 import { route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
-import { pathOfObject } from "./shared.tsx";
+import { LogStreams } from "./log-streams.ts";
 
 const streamsMax = 24;
-const tailLines = "1000";
 /** As `.log-line` in pages.css. */
 const lineHeight = 20;
 
@@ -59,85 +55,23 @@ export function Logs({ name, selection }: { readonly name: string; readonly sele
 
 /** Lines of pods that are gone stay until `view` changes. */
 function useLines(sources: readonly LogSource[], view: string) {
-  const [state, setState] = useState<{ readonly lines: readonly LogLine[]; readonly error?: unknown }>({ lines: [] });
-  const streams = useMemo(
-    () => new Map<string, { readonly end: AbortController; readonly source: { current: LogSource } }>(),
-    [view],
-  );
-  const arrived = useMemo((): LogLine[][] => [], [view]);
+  const [lines, setLines] = useState<readonly LogLine[]>([]);
+  const [error, setError] = useState<unknown>(undefined);
+  const streams = useMemo(() => new LogStreams(), [view]);
   useEffect(() => {
-    setState({ lines: [] });
+    setLines([]);
     const timer = setInterval(() => {
-      const added = arrived.splice(0).flat();
-      if (added.length > 0) setState(({ lines }) => ({ lines: withLines(lines, added) }));
+      const added = streams.take();
+      if (added.length > 0) setLines((old) => withLines(old, added));
+      setError(streams.error);
     }, 150);
     return () => {
       clearInterval(timer);
-      for (const { end } of streams.values()) end.abort();
+      streams.follow([]);
     };
-  }, [view]);
-  useEffect(() => {
-    for (const [id, { end }] of streams) {
-      if (sources.some((each) => each.id === id)) continue;
-      end.abort();
-      streams.delete(id);
-    }
-    for (const source of sources) {
-      const stream = streams.get(source.id) ?? { end: new AbortController(), source: { current: source } };
-      stream.source.current = source;
-      if (streams.has(source.id)) continue;
-      streams.set(source.id, stream);
-      void follow(
-        stream.source,
-        stream.end.signal,
-        (lines) => arrived.push([...lines]),
-        (error) => setState((old) => ({ ...old, error })),
-      );
-    }
-  });
-  return state;
-}
-
-/** Reads the end of the log, whose errors a browser shows, and then follows it across restarts of the container. */
-async function follow(
-  source: { readonly current: LogSource },
-  ended: AbortSignal,
-  onLines: (lines: readonly LogLine[]) => void,
-  onError: (error: unknown) => void,
-) {
-  const { pod, container, isPrevious } = source.current;
-  const reader = new LogReader(`${pod.metadata.name}/${container}`);
-  const url = (query: Record<string, string>) => {
-    const sinceTime = reader.resume();
-    return withQuery(pathOfObject(known.pods, pod, "log"), {
-      container,
-      timestamps: "true",
-      tailLines,
-      sinceTime,
-      ...query,
-    });
-  };
-  for (let readState = ""; !ended.aborted; await sleep(clock, 1_000)) {
-    const { state, isRunning } = source.current;
-    try {
-      if (state !== readState) {
-        const response = await request(url({ previous: isPrevious ? "true" : "" }), { signal: ended });
-        onLines([...reader.read(await response.text()), ...(isRunning ? [] : reader.finish())]);
-        readState = state;
-      }
-      if (isPrevious) return;
-      const decoder = new TextDecoder();
-      const onMessage = (bytes: unknown) =>
-        onLines(reader.read(decoder.decode(bytes as ArrayBuffer, { stream: true })));
-      if (isRunning) await runSocket(url({ follow: "true" }), { signal: ended, onMessage });
-    } catch (error) {
-      if (ended.aborted) return;
-      // A refused socket has no reason, but the next request has. A refused request waits for the container to change.
-      readState = error instanceof ApiError && error.code < 500 ? state : "";
-      if (error instanceof ApiError && error.code !== 400 && error.code !== 404) onError(error);
-      if (error instanceof ApiError && error.code === 403) return;
-    }
-  }
+  }, [streams]);
+  useEffect(() => streams.follow(sources));
+  return { lines, error };
 }
 
 interface LogViewProps {

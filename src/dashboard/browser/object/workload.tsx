@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import { formatLabelSelector, isControlledBy, selectorFromLabels, selectorMatches } from "../../../api/index.ts";
 import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
 import type { CronJob } from "../../../api/types/batch.v1.ts";
-import { type Revision, revisionsOf } from "../../model/changes.ts";
+import { revisionsOf } from "../../model/changes.ts";
 import { sortedBy } from "../../model/filter.ts";
 import { known } from "../../model/resources.ts";
 import { imagesOf, templateOf, type Workload, workloadSummary } from "../../model/summaries.ts";
@@ -44,14 +44,10 @@ function WorkloadStatus({ resource: { kind }, object }: ViewProps<Workload>) {
 }
 
 function Summary(props: ViewProps<Deployment>) {
-  const {
-    resource: { kind },
-    object,
-  } = props;
-  const {
-    metadata: { namespace },
-    spec,
-  } = object;
+  const { object } = props;
+  const { kind } = props.resource;
+  const { spec } = object;
+  const { namespace } = object.metadata;
   const pods = useObjects(known.pods, selectionOf(object));
   const measurements = useMeasurements("pods", selectionOf(object));
   const requested = useMemo(() => sumOf(pods.items.map(requestsOf)), [pods]);
@@ -100,10 +96,8 @@ function useAddresses({ metadata: { namespace }, spec }: Deployment) {
 }
 
 function Revisions(props: ViewProps<Deployment>) {
-  const {
-    resource: { kind },
-    object,
-  } = props;
+  const { object } = props;
+  const { kind } = props.resource;
   const holder = revisionHolders[kind]!;
   const revisions = revisionsOf(object, useObjects(holder, selectionOf(object)).items);
   if (revisions.length === 0) return null;
@@ -111,12 +105,8 @@ function Revisions(props: ViewProps<Deployment>) {
     <Card title={t.revisions}>
       <ul class="entries">
         {revisions.map((revision, at) => {
-          const {
-            number,
-            template,
-            cause,
-            object: { metadata, status },
-          } = revision as Revision & { object: ReplicaSet };
+          const { number, template, cause } = revision;
+          const { metadata, status } = revision.object as ReplicaSet;
           return (
             <li key={metadata.uid}>
               <ObjectLink to={{ kind: holder.kind, ...metadata }}>#{number}</ObjectLink>
@@ -152,11 +142,8 @@ function Revisions(props: ViewProps<Deployment>) {
 }
 
 function CronJobSummary({ object }: ViewProps<CronJob>) {
-  const {
-    metadata: { namespace },
-    spec,
-    status,
-  } = object;
+  const { spec, status } = object;
+  const { namespace } = object.metadata;
   const jobs = useObjects(known.jobs, { namespace }).items.filter((job) => isControlledBy(job, object));
   return (
     <>

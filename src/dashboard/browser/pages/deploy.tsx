@@ -6,9 +6,10 @@ import { applicationOf, nameOfImage } from "../../model/deploy-form.ts";
 import { known } from "../../model/resources.ts";
 import { formatRoute } from "../../model/routes.ts";
 import { Button, Failure, Field, Page } from "../components/basics.tsx";
-import { tell, useSubmit } from "../components/dialogs.tsx";
+import { useSubmit } from "../components/dialogs.tsx";
 import { create } from "../state/api.ts";
 import { resourceFor } from "../state/discovery.ts";
+import { tell } from "../state/messages.ts";
 import { go, namespace, placeOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 

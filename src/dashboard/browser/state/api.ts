@@ -3,7 +3,9 @@ import { signal } from "@preact/signals";
 import { ApiError, tokenProtocol } from "../../../api/index.ts";
 import type { Status } from "../../../api/types/meta.v1.ts";
 import type { Patch } from "../../model/changes.ts";
+import { warningsIn } from "../../model/format.ts";
 import { followServerTime } from "./clock.ts";
+import { tell } from "./messages.ts";
 
 /** A token of the cluster, or the secret of `agent dashboard`. Empty for a browser with a client certificate. */
 export const token = signal("");
@@ -32,6 +34,7 @@ export async function request(path: string, options: RequestOptions = {}): Promi
     ...{ cache: "no-store", redirect: "error" },
   });
   followServerTime(response.headers.get("date"));
+  if (method !== "GET") for (const text of warningsIn(response.headers.get("warning"))) tell(text, "busy");
   if (response.ok) return response;
   if (response.status === 401) isTokenRefused.value = true;
   const status = (await response.json().catch(() => undefined)) as Status | undefined;
