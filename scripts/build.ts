@@ -10,7 +10,14 @@ mkdirSync("dist", { recursive: true });
 if (existsSync("scripts/build-descriptions.ts")) await must(["bun", "scripts/build-descriptions.ts"]);
 await buildSites();
 if (process.argv.includes("--release")) await buildRelease(compile);
-else await compile("dist/agent", []);
+else {
+  await compile("dist/agent", []);
+  // Tests, benchmarks and the demo build too, and go on by themselves.
+  if (process.env.npm_lifecycle_event === "build") {
+    console.log("\nNext:\n  sudo dist/agent install    # starts a cluster as a service");
+    console.log("  sudo dist/agent up         # or in this terminal, without installing anything");
+  }
+}
 
 async function compile(path: string, flags: readonly string[]): Promise<void> {
   await must([

@@ -40,11 +40,16 @@ export async function install(io: Io, { join: peer, binDir, check, ...settings }
       `  settings     /etc/kubun/config.yaml\n` +
       `  data         ${config.dataDirectory}\n` +
       `  log          journalctl -u kubun\n` +
-      `Next:\n\n  sudo agent ${isWorker ? "status" : "get nodes"}\n\n` +
-      (joining || isWorker ? "" : "To run an image of your own:\n\n  docker save IMAGE | sudo agent image load -\n\n"),
+      (joining || isWorker ? "Next:\n\n  sudo agent status\n\n" : firstSteps(config)),
   );
   return 0;
 }
+
+const firstSteps = ({ apiPort, disabled }: NodeConfig): string =>
+  (disabled.has("web") ? "" : `  manual       https://localhost:${apiPort}/docs/\n`) +
+  "Next:\n\n" +
+  "  docker save IMAGE | sudo agent image load -    # to run an image of your own\n" +
+  "  sudo agent dashboard                           # to look around\n\n";
 
 async function isMachineFit(io: Io, config: NodeConfig, peer: string | undefined): Promise<boolean> {
   const findings = await withProgress(io, "checking this machine", () => checkMachine(config, peer));
