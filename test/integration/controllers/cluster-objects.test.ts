@@ -6,6 +6,7 @@ import type { ConfigMap, Endpoints, Namespace, Pod, Service, ServiceAccount } fr
 import type { EndpointSlice } from "../../../src/api/types/discovery.v1.ts";
 import type { OwnerReference } from "../../../src/api/types/meta.v1.ts";
 import { resourceReferences } from "../../../src/api/client/index.ts";
+import { createSystemWorld } from "../../../src/lib/base/edge.ts";
 import {
   addNode,
   newDeployment,
@@ -236,7 +237,11 @@ test("nodes get pod ranges that do not overlap, also with delayed informers", as
 });
 
 test("a silent node gets conditions and taints and loses its pods; a cordon becomes a taint", async () => {
-  await using cluster = await startCluster({ controllers: true });
+  // Silence is measured with this clock. It moves with the heartbeats, so a pause of the process silences no node.
+  let passedMs = 0;
+  const system = createSystemWorld({ level: "error" });
+  const world = { ...system, clock: { ...system.clock, monotonicMs: () => passedMs } };
+  await using cluster = await startCluster({ world, controllers: true });
   const { client } = cluster;
   const lease = (name: string, renewTime: string): Lease => ({
     apiVersion: "coordination.k8s.io/v1",
@@ -246,13 +251,12 @@ test("a silent node gets conditions and taints and loses its pods; a cordon beco
     spec: { holderIdentity: name, leaseDurationSeconds: 1, renewTime },
   });
   await Promise.all(["dead", "alive"].map((name) => addNode(cluster, newNode(name))));
-  await client.create(resources.leases, lease("dead", formatMicroTime(Date.now())));
   const alive = await client.create(resources.leases, lease("alive", formatMicroTime(Date.now())));
   const heartbeat = setInterval(() => {
     const patch = { spec: { renewTime: formatMicroTime(Date.now()) } };
-    void client.patch(resources.leases, { name: alive.metadata.name!, namespace: "kube-node-lease" }, patch, {
-      type: "merge",
-    });
+    void client
+      .patch(resources.leases, { name: alive.metadata.name!, namespace: "kube-node-lease" }, patch, { type: "merge" })
+      .then(() => (passedMs += 100));
   }, 100);
   try {
     const tolerations = [{ operator: "Exists" as const }];
@@ -268,6 +272,8 @@ test("a silent node gets conditions and taints and loses its pods; a cordon beco
     const tolerant = await client.create(resources.pods, newPod("tolerant", { nodeName: "dead", tolerations }));
     await setPodStatus(client, doomed, { ready: true, ip: "10.42.0.9" });
     await setPodStatus(client, tolerant, { ready: true, ip: "10.42.0.10" });
+    // The short grace period begins with the Lease. An earlier eviction would conflict with the writes above.
+    await client.create(resources.leases, lease("dead", formatMicroTime(Date.now())));
     const node = await cluster.until(() => {
       const found = cluster.nodes.get("dead");
       return found?.spec?.taints?.some((each) => each.effect === "NoExecute") && found;
