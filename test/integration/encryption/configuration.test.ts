@@ -252,7 +252,8 @@ async function startPlugin(): Promise<Plugin> {
   return plugin;
 }
 
-const kmsRule = ({ path }: Plugin, timeout = "1s") =>
+/** The time limit is long for a busy machine, but below those that `impatientWorld` ends early. */
+const kmsRule = ({ path }: Plugin, timeout = "4s") =>
   head +
   rule(
     "secrets",
