@@ -270,18 +270,13 @@ describe("a limit for bodies", () => {
 });
 
 describe("endpoints that fail", () => {
-  const closedPort = async (): Promise<number> => {
-    const server = createServer();
-    await new Promise<void>((resolve) => server.listen(0, address, resolve));
-    const { port } = server.address() as AddressInfo;
-    await new Promise((resolve) => server.close(resolve));
-    return port;
-  };
+  // The kernel never hands these out, so no test that runs in parallel gets one.
+  const closedPorts = [2, 3, 4] as const;
   const answerOk = (socket: Socket) =>
     socket.on("data", () => socket.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok"));
 
   test("a request goes to another endpoint when the first does not accept it, also with a body", async () => {
-    const ports = [await rawServer(answerOk), await closedPort(), await closedPort()];
+    const ports = [await rawServer(answerOk), closedPorts[0], closedPorts[1]];
     serve("partly", ports);
     const post = async () => (await fetch(`${url}/partly`, { method: "POST", body: "x".repeat(1000) })).status;
     expect(await Promise.all(Array.from({ length: 20 }, post))).toEqual(Array.from({ length: 20 }, () => 200));
@@ -301,7 +296,7 @@ describe("endpoints that fail", () => {
   });
 
   test("without any endpoint the answer is 503", async () => {
-    serve("gone", [await closedPort()]);
+    serve("gone", [closedPorts[2]]);
     serve("empty", []);
     const [gone, empty] = await Promise.all([fetch(`${url}/gone`), fetch(`${url}/empty`)]);
     expect([gone.status, await gone.text()]).toEqual([
