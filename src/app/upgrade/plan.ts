@@ -113,7 +113,7 @@ function giveUp(upgrade: Upgrade, name: string, why: string): Upgrade {
 export function rollBack(upgrade: Upgrade, cause: string): Upgrade {
   if (upgrade.phase === "preparing") return { ...upgrade, phase: "failed", message: `${cause}; no node was changed` };
   const step = upgrade.step && ({ node: upgrade.step.node, action: "try" } as const);
-  return { ...upgrade, phase: "rollingBack", step, cause, message: "rolling back" };
+  return { ...upgrade, phase: "rollingBack", step, cause, message: `rolling back: ${cause}` };
 }
 
 function finish(upgrade: Upgrade): Upgrade {
