@@ -85,7 +85,7 @@ async function start({ io, client, options }: Command, release: string, status: 
     for (const binary of local) io.out(`${await describeBinary(binary)}\n`);
     io.out(`The nodes, in their order:\n${formatNodes({ nodes })}`);
     if (nodes.filter(({ role }) => role !== "worker").length < 3) {
-      io.out("With fewer than three servers, the API pauses twice for about a second. Pods keep running.\n");
+      io.out("With fewer than three servers, the API pauses while a server restarts. Pods keep running.\n");
     }
     if (options.dryRun) {
       io.out("The upgrade can begin. This was a dry run: nothing was changed.\n");
