@@ -32,6 +32,8 @@ export interface FollowerOptions {
 
 /** Also when the file was replaced since the start. */
 const runningProgram = "/proc/self/exe";
+/** Of `runningProgram`. A node that is left out of an upgrade hears of it again and again. */
+let knownSha256: string | undefined;
 const retryMs = 250;
 const requestMsMax = 5_000;
 const pieceMsMax = 60_000;
@@ -54,7 +56,7 @@ export class Follower {
   /** Resolves when no upgrade is under way, the node stops, or the signal has aborted. */
   async run(): Promise<void> {
     const { world } = this.#options;
-    this.#runningSha256 = await sha256OfFile(runningProgram);
+    this.#runningSha256 = knownSha256 ??= await sha256OfFile(runningProgram);
     while (!this.#signal.aborted) {
       const pauseMs = await this.#round().catch((error: unknown) => {
         // The servers restart, too.
