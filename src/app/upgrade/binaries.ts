@@ -98,7 +98,11 @@ export async function examineProgram(path: string): Promise<ProgramVersion> {
 const answerMsMax = 30_000;
 
 async function askVersion(path: string): Promise<ProgramVersion> {
-  const child = Bun.spawn([path, "version", "-o", "json"], { stderr: "pipe", timeout: answerMsMax, killSignal: "SIGKILL" });
+  const child = Bun.spawn([path, "version", "-o", "json"], {
+    stderr: "pipe",
+    timeout: answerMsMax,
+    killSignal: "SIGKILL",
+  });
   const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   if (child.signalCode === "SIGKILL") throw new Error(`it was killed, or gave no answer in ${answerMsMax / 1000} s`);
   if (code !== 0) throw new Error(`${child.signalCode ?? `exit code ${code}`} ${errors.slice(0, 200)}`.trim());
