@@ -57,8 +57,11 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
 
   test("has three voters, and every node shows them", async () => {
     for (const each of nodes) await eventually("three voters", async () => isVoting(await roles(each), 3));
-    const status = await second.cli(["status", "--data-dir", second.dataDirectory]);
-    expect([status.code, status.stdout]).toEqual([0, expect.stringMatching(/Store\s+.*3 voters/)]);
+    // A server that answers the leader late is a problem for a moment.
+    await eventually("status has no problem", async () => {
+      const { code, stdout } = await second.cli(["status", "--data-dir", second.dataDirectory]);
+      return code === 0 && /Store\s+.*3 voters/.test(stdout);
+    });
   });
 
   test("serves the API at every node, and a write through one node is visible on all others", async () => {
