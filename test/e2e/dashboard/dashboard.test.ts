@@ -107,7 +107,7 @@ describe.skipIf(!chromium)("the dashboard", () => {
     await cluster.must(["exec", "-n", "shop", "database-0", "--", "sh", "-c", "echo checkpoint > /proc/1/fd/1"]);
     await person.sees("checkpoint");
     await cluster.must(["label", "namespace", "shop", "pod-security.kubernetes.io/warn=restricted"]);
-    await goTo(page, "objects/deployments.apps/shop/payments");
+    await goTo(page, "objects/deployments.apps/shop/busybox");
     await person.press("Restart");
     await person.confirm("Restart");
     const warning = page.locator(".toast", { hasText: 'would violate PodSecurity "restricted' });
