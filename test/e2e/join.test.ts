@@ -47,7 +47,7 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
   beforeAll(async () => {
     await first.start();
     const secret = await token(first, "--uses", "2");
-    await second.join("127.0.0.1", secret);
+    await second.join("localhost", secret);
     // A node can join through any other node.
     await third.join("127.0.0.2:6443", secret);
   }, 60_000);

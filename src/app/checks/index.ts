@@ -4,7 +4,7 @@ import type { Node } from "../../api/types/core.v1.ts";
 import type { NodeConfig } from "../config/config.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";
-import { hostAndPort } from "../config/read-flag.ts";
+import { peerAddress } from "../config/read-flag.ts";
 import { askControl } from "../control/client.ts";
 import { failed, type Finding, ok, runChecks, skipped, type Verdict } from "./finding.ts";
 import { clockDifferenceMsMax } from "./limits.ts";
@@ -15,7 +15,7 @@ import { checkEndpoints, type Endpoint, peerChecks } from "./peers.ts";
 export async function checkMachine(given: NodeConfig, peer?: string): Promise<readonly Finding[]> {
   const { dataDirectory } = given;
   const file = readNodeFile(dataPaths(dataDirectory).node);
-  const join = peer === undefined ? undefined : { peer: hostAndPort(6443)(peer, "--join"), token: "" };
+  const join = peer === undefined ? undefined : { peer: peerAddress(peer, "--join"), token: "" };
   const config = { ...given, ...file?.cluster.settings, ...(join && { join }) };
   const status = file && askControl({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
   const node = (await status?.then(() => "running" as const).catch(() => "stopped" as const)) ?? "new";

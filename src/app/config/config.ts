@@ -14,7 +14,7 @@ import { readConfigurationFile } from "./configuration-file.ts";
 import { readConfigFile, readYamlMap } from "./config-file.ts";
 import { type FlagValues, flagName, nodeFlags, parts, settingKey } from "./flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
-import { hostAndPort } from "./read-flag.ts";
+import { peerAddress } from "./read-flag.ts";
 import {
   type ContainerLogLimits,
   containerLogLimits,
@@ -85,9 +85,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
     ...values,
     ...(values.isApiOnly ? apiOnly(values) : {}),
     ...(datastore ? { datastore } : {}),
-    ...(peer === undefined || token === undefined
-      ? {}
-      : { join: { peer: hostAndPort(6443)(peer, "the peer"), token } }),
+    ...(peer === undefined || token === undefined ? {} : { join: { peer: peerAddress(peer, "the peer"), token } }),
     ...(schedulerConfigFile ? { scheduler: readSchedulerConfig(schedulerConfigFile) } : {}),
     kubelet: kubeletPolicies(values),
     containerLogs: containerLogLimits(values),

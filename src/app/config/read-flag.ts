@@ -83,6 +83,15 @@ export function hostAndPort(defaultPort: number): Read<{ readonly address: strin
   };
 }
 
+/** A node of a cluster, as `HOST[:PORT]`. The host is an IP address or a DNS name, whose last label is not a number. */
+export const peerAddress: Read<{ readonly address: string; readonly port: number }> = (value, flag) => {
+  const { host, port: portText = "6443" } = splitHostPort(value);
+  if (isIp(host)) return { address: ip(host, flag), port: port(portText, flag) };
+  if (/^[\w-]+(\.[\w-]+)*\.?$/.test(host) && !/(^|\.)\d+\.?$/.test(host))
+    return { address: host, port: port(portText, flag) };
+  throw new ConfigError(`${flag} ${JSON.stringify(value)} is not a name or an address such as m1 or 192.0.2.1:6443`);
+};
+
 /** A range, or one of each IP family with a comma. `ipv6Prefixes`: the shortest and the longest prefix of an IPv6 range. */
 export function cidrOfEachFamily(ipv6Prefixes: readonly [number, number]): Read<string> {
   const prefixes = { IPv4: [8, 30], IPv6: ipv6Prefixes } as const;
