@@ -262,6 +262,34 @@ test("a mounted volume grows when its claim says so, and a refusal is written in
   });
 });
 
+test("an expansion that keeps failing is given up when the claim asks for less", async () => {
+  await using s = await start();
+  const { t, client, driver } = s;
+  await s.bind();
+  await t.createPod("user", user);
+  await t.untilPhase("user", "Running");
+  const request = (storage: string) =>
+    client.patch(
+      persistentVolumeClaims,
+      claimName,
+      { spec: { resources: { requests: { storage } } } },
+      { type: "merge" },
+    );
+  const state = async () =>
+    (await client.get(persistentVolumeClaims, claimName)).status!.allocatedResourceStatuses?.["storage"];
+  driver.onCall.expand = () => Promise.reject(new RpcError("PermissionDenied", "too large"));
+  await request("9Gi");
+  const pending = {
+    allocatedResources: { storage: "9Gi" },
+    allocatedResourceStatuses: { storage: "NodeResizePending" },
+  };
+  await client.patch(persistentVolumeClaims, claimName, { status: pending }, status);
+  await s.pass(() => driver.requests("expand").length > 1);
+  expect(await state()).toBe("NodeResizeInProgress");
+  await request("5Gi");
+  await s.pass(async () => (await state()) === "NodeResizeInfeasible");
+});
+
 test("a ReadWriteOncePod volume is mounted for one pod at a time, also over a restart of the kubelet", async () => {
   await using s = await start();
   const { t } = s;

@@ -6,13 +6,9 @@
  */
 import { formatTime, semanticallyEqual, setCondition, storageBytes } from "../../../api/index.ts";
 import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  PersistentVolumeClaimStatus,
-} from "../../../api/types/core.v1.ts";
+import type { PersistentVolumeClaim, PersistentVolumeClaimStatus } from "../../../api/types/core.v1.ts";
 import { errorMessage, type World } from "../../../lib/base/index.ts";
-import { InfeasibleError } from "./volume-plugin.ts";
+import { InfeasibleError, type ReadyVolume } from "./volume-plugin.ts";
 
 const { persistentVolumeClaims, persistentVolumes } = resourceReferences;
 
@@ -33,7 +29,7 @@ export interface Expansion {
   readonly client: Client;
   readonly claim: PersistentVolumeClaim;
   readonly knownBytes: number;
-  readonly expand: (volume: PersistentVolume) => Promise<void>;
+  readonly expand: NonNullable<ReadyVolume["expand"]>;
 }
 
 /** Resolves with the new size; undefined if the claim does not need an expansion any more. */
@@ -57,7 +53,9 @@ export async function expandOnNode({
   };
   await report({ allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
   try {
-    await expand(volume);
+    // The resizer takes a lowered request only after the former one has been given up.
+    const isWithdrawn = storageBytes(claim.spec!.resources?.requests) < storageBytes(claim.status?.allocatedResources);
+    await expand(volume, { isWithdrawn });
   } catch (error) {
     // Each change of the claim starts another try. So only the first failure is written, however messages vary.
     const isInfeasible = error instanceof InfeasibleError;

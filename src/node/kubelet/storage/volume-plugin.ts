@@ -32,8 +32,11 @@ export interface ReadyVolume {
   readonly refreshAtMs?: number;
   /** Undefined: the volume does not tell. */
   usage(): Promise<FileSystemUsage | undefined>;
-  /** The node's part of an expansion to the capacity of `volume`. Idempotent. */
-  expand?(volume: PersistentVolume): Promise<void>;
+  /**
+   * The node's part of an expansion to the capacity of `volume`. Idempotent. `isWithdrawn`: the claim now asks for less,
+   * so each definite failure is an InfeasibleError.
+   */
+  expand?(volume: PersistentVolume, of: { readonly isWithdrawn: boolean }): Promise<void>;
 }
 
 /** The storage will never do what was asked, so to try again is useless. */

@@ -112,9 +112,9 @@ export class CsiVolumes implements VolumePlugin {
       ...{ path: plan.targetPath, readOnly: plan.readOnly, takesGroup: plan.takesGroup },
       ...(object?.spec.requiresRepublish ? { refreshAtMs: world.clock.now() + republishMs } : {}),
       usage: async () => (capabilities.has(nodeCapabilities.stats) ? this.#usage(plan) : undefined),
-      expand: (volume) =>
+      expand: (volume, { isWithdrawn }) =>
         capabilities.has(nodeCapabilities.expand)
-          ? this.#expand(plan, volume)
+          ? this.#expand(plan, volume, isWithdrawn)
           : Promise.reject(new InfeasibleError("NodeExpand is not supported by the CSI driver")),
     };
   }
@@ -252,7 +252,7 @@ export class CsiVolumes implements VolumePlugin {
     };
   }
 
-  async #expand(plan: CsiPlan, { spec }: PersistentVolume): Promise<void> {
+  async #expand(plan: CsiPlan, { spec }: PersistentVolume, isWithdrawn: boolean): Promise<void> {
     const { volumeHandle: volumeId, targetPath: volumePath, stagingPath, capability } = plan;
     const secrets = entriesOf(await readSecret(this.#options.client, spec!.csi!.nodeExpandSecretRef));
     const capacityRange = { requiredBytes: storageBytes(spec!.capacity) };
@@ -260,7 +260,9 @@ export class CsiVolumes implements VolumePlugin {
     try {
       await this.#locks.run(uniqueVolumeName(plan), () => this.#call(plan.driver, nodeService.expand, request));
     } catch (error) {
-      const isInfeasible = error instanceof RpcError && infeasibleCodes.includes(error.code);
+      const isInfeasible =
+        error instanceof RpcError &&
+        (isWithdrawn ? !uncertainCodes.includes(error.code) : infeasibleCodes.includes(error.code));
       throw isInfeasible ? new InfeasibleError(error.message, { cause: error }) : error;
     }
   }
