@@ -6,7 +6,7 @@ interface Step {
   readonly command: readonly string[];
 }
 
-const steps: readonly Step[] = [
+export const checkSteps: readonly Step[] = [
   { name: "format", command: ["bun", "fmt", "--no-script", "--check", "src", "cmd", "test", "bench", "scripts"] },
   { name: "types", command: ["bun", "check", "--no-script"] },
   // Only this folder knows the types of the DOM.
@@ -19,7 +19,7 @@ const steps: readonly Step[] = [
 /** Runs all steps; resolves with the names of those that failed. */
 export async function runChecks(): Promise<readonly string[]> {
   const failed: string[] = [];
-  for (const step of steps) {
+  for (const step of checkSteps) {
     const started = performance.now();
     const { code, stdout, stderr } = await run(step.command);
     const seconds = ((performance.now() - started) / 1000).toFixed(1);

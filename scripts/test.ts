@@ -5,7 +5,7 @@
  *   bun scripts/test.ts            everything
  *   bun scripts/test.ts --quick    checks and unit tests only
  */
-import { runChecks } from "./check.ts";
+import { checkSteps, runChecks } from "./check.ts";
 import { endToEndTests, runEndToEnd } from "./e2e.ts";
 import { ensureDocker } from "./tools.ts";
 
@@ -22,10 +22,9 @@ const quick = process.argv.includes("--quick");
 const total: Counts = { passed: 0, failed: 0, skipped: 0 };
 const failures: string[] = [];
 
-const checkNames = 6;
 const failedChecks = await runChecks();
 total.failed += failedChecks.length;
-total.passed += checkNames - failedChecks.length;
+total.passed += checkSteps.length - failedChecks.length;
 failures.push(...failedChecks.map((name) => `check: ${name}`));
 
 await runTests("unit and integration", runUnitTests);
