@@ -102,12 +102,3 @@ export const keyProof = {
 function isIpAddress(name: string): boolean {
   return /^[\d.]+$/.test(name) || name.includes(":");
 }
-
-export async function privateKeyPem(key: CryptoKey): Promise<string> {
-  const bytes = await crypto.subtle.exportKey("pkcs8", key);
-  const lines =
-    Buffer.from(bytes)
-      .toString("base64")
-      .match(/.{1,64}/g) ?? [];
-  return `-----BEGIN PRIVATE KEY-----\n${lines.join("\n")}\n-----END PRIVATE KEY-----\n`;
-}

@@ -1,5 +1,5 @@
-import { type KeyPair, privateKeyPem } from "./certificate.ts";
-import { backdateMs, loadX509, randomSerial, signingAlgorithm, toPem } from "./x509.ts";
+import type { KeyPair } from "./certificate.ts";
+import { backdateMs, loadX509, privateKeyPem, randomSerial, signingAlgorithm, toPem } from "./x509.ts";
 
 const acmeIdentifier = "1.3.6.1.5.5.7.1.31";
 const octetString = 0x04;

@@ -1,6 +1,15 @@
 /** Signs PKCS #10 requests. The certificate takes only the key and the names from the request. */
-import { type KeyPair, privateKeyPem } from "./certificate.ts";
-import { backdateMs, importSigningKey, loadX509, randomSerial, signingAlgorithm, toPem, type X509 } from "./x509.ts";
+import type { KeyPair } from "./certificate.ts";
+import {
+  backdateMs,
+  importSigningKey,
+  loadX509,
+  privateKeyPem,
+  randomSerial,
+  signingAlgorithm,
+  toPem,
+  type X509,
+} from "./x509.ts";
 
 export interface SignOptions {
   /** As Kubernetes calls them: `digital signature`, `client auth`, … */

@@ -1,5 +1,5 @@
 /**
- * What all signing functions share. @peculiar/x509 is loaded for the first signing request, because most
+ * What all signing functions share. @peculiar/x509 is loaded for the first signing request or ACME challenge, because most
  * nodes never need it. Its dependency tsyringe requires reflect-metadata to be loaded before, also
  * in version 3.
  */
@@ -32,4 +32,13 @@ export function importSigningKey(pem: string): Promise<CryptoKey> {
 
 export function toPem(certificate: { toString(format: "pem"): string }): string {
   return `${certificate.toString("pem").trimEnd()}\n`;
+}
+
+export async function privateKeyPem(key: CryptoKey): Promise<string> {
+  const bytes = await crypto.subtle.exportKey("pkcs8", key);
+  const lines =
+    Buffer.from(bytes)
+      .toString("base64")
+      .match(/.{1,64}/g) ?? [];
+  return `-----BEGIN PRIVATE KEY-----\n${lines.join("\n")}\n-----END PRIVATE KEY-----\n`;
 }
