@@ -24,7 +24,7 @@ export async function startSession(): Promise<void> {
   const code = isLocal ? /^#code=(.+)/.exec(location.hash)?.[1] : undefined;
   if (code !== undefined) history.replaceState(null, "", location.pathname + location.search);
   const stored = storage.getItem(storageKey) ?? "";
-  // A browser that is signed in does not use up the code, so a second click on a link signs nobody out.
+  // A browser that is signed in does not use up the code, so a second click on a link ends no session.
   const reason = await tryToken(stored);
   if (reason === undefined) return;
   if (code !== undefined) return signOutFor(await redeem(code));
