@@ -1,6 +1,5 @@
 /** Derives the problems of a cluster from its objects. The time is linear in the number of objects. */
 import { parseTime } from "../meta/time.ts";
-import type { Event } from "../types/core.v1.ts";
 import { type Finding, identityOf, lastSeen, type Problem, type Rule, type RuleContext, subjectOf } from "./problem.ts";
 import { certificateProblems, extensionProblems, nodeProblems, storeProblems } from "./rules/cluster.ts";
 import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
@@ -54,11 +53,12 @@ function byAge(a: Problem, b: Problem): number {
 
 function contextOf({ events = [] }: ClusterState, { nowMs, patienceMs = 30_000 }: Observation): RuleContext {
   const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));
-  const warnings = new Map<string, Event>();
-  for (const event of events) {
-    if (event.type !== "Warning") continue;
-    const known = warnings.get(subjectOf(event));
-    if (!known || ageMs(lastSeen(event)) <= ageMs(lastSeen(known))) warnings.set(subjectOf(event), event);
-  }
-  return { ageMs, isOverdue: (time) => ageMs(time) >= patienceMs, warningOf: (of) => warnings.get(identityOf(of)) };
+  const warnings = Map.groupBy(
+    events.filter(({ type }) => type === "Warning"),
+    subjectOf,
+  );
+  // Of two Events in the same second, the later one in the list counts as newer.
+  for (const each of warnings.values()) each.sort((a, b) => ageMs(lastSeen(b)) - ageMs(lastSeen(a))).reverse();
+  const warningsOf: RuleContext["warningsOf"] = (metadata) => warnings.get(identityOf(metadata)) ?? [];
+  return { ageMs, isOverdue: (time) => ageMs(time) >= patienceMs, warningsOf, warningOf: (of) => warningsOf(of)[0] };
 }

@@ -45,6 +45,8 @@ export interface RuleContext {
   isOverdue(time: string | undefined): boolean;
   /** The newest Warning about an object. */
   warningOf(metadata: ObjectMeta): Event | undefined;
+  /** All Warnings about an object, the newest first. */
+  warningsOf(metadata: ObjectMeta): readonly Event[];
 }
 
 export function objectOf(kind: string, { name = "", namespace }: ObjectMeta): ProblemObject {

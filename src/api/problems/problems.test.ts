@@ -186,6 +186,20 @@ test("pods of a workload with the same cause are one problem, which is critical 
   expect(find({ pods: [...pods, healthy("ok")] })).toMatchObject([{ severity: "warning" }]);
 });
 
+test("a crash loop lasts since its first back-off, although the pod was ready at each restart", () => {
+  const looping = pod("a", crashing);
+  looping.status.conditions = [condition("Ready", "False", { lastTransitionTime: ago(5) })];
+  const sinceWith = (container: string, lastSecondsAgo: number, pods = [looping]) => {
+    const involvedObject = { uid: "a", fieldPath: `spec.containers{${container}}` };
+    const backOff = { ...event("a", "BackOff", lastSecondsAgo), involvedObject, firstTimestamp: ago(3000) };
+    return find({ pods, events: [backOff, event("a", "Unhealthy", 1)] })[0]?.since;
+  };
+  expect(sinceWith("app", 200)).toBe(ago(3000));
+  expect(sinceWith("app", 200, [pod("a", { ...running, ...ended(1, "Error") }, { ready: true })])).toBe(ago(3000));
+  // The loop of another container, and an earlier loop.
+  expect([sinceWith("sidecar", 200), sinceWith("app", 2000)]).toEqual([ago(5), ago(5)]);
+});
+
 test("critical problems come first, and the newest Warning explains a state", () => {
   const events = [event("a", "Unhealthy", 5), event("a", "FailedMount", 50), event("a", "Started", 1, "Normal")];
   expect(find({ ...examples.NodeDiskPressure, ...examples.PodNotReady, events })).toMatchObject([

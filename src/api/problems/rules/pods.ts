@@ -2,7 +2,7 @@
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { controllerOf } from "../../meta/owners.ts";
 import type { ContainerStatus, Pod } from "../../types/core.v1.ts";
-import { commandFor, type Finding, objectOf, type ProblemObject, type RuleContext } from "../problem.ts";
+import { commandFor, type Finding, lastSeen, objectOf, type ProblemObject, type RuleContext } from "../problem.ts";
 import type { ClusterState } from "../state.ts";
 import { deletionMsMax } from "./storage.ts";
 
@@ -12,6 +12,8 @@ type Cause = Pick<Finding, "code" | "since" | "parameters" | "detail" | "part"> 
 const namesMax = 5;
 /** A container that runs again counts as crashing this long after its last end. Kubelets reset their back-off then. */
 const recentMs = 600_000;
+/** The longest back-off of kubelets. */
+const backOffMsMax = 300_000;
 /** A ready container with fewer restarts has had an accident, and is not in a loop. */
 const loopRestarts = 3;
 
@@ -135,7 +137,9 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   // Init containers and the containers of Jobs are meant to end.
   if (state?.terminated && exitCode === 0 && !mustKeepRunning(pod, status)) return undefined;
   if (!isBackingOff && !state?.terminated && context.ageMs(ended.finishedAt) >= recentMs) return undefined;
-  const since = status.ready ? ended.finishedAt : unreadySince(pod);
+  const [since] = [status.ready ? ended.finishedAt : unreadySince(pod), ...backOffsSince(pod, container, context)].sort(
+    (a, b) => context.ageMs(b) - context.ageMs(a),
+  );
   const next = `logs ${pod.metadata.name} -c ${container}${state?.running ? " --previous" : ""}`;
   const common = { since, detail, part: container };
   if (reason === "OOMKilled") {
@@ -152,6 +156,17 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   const probe = warning?.reason === "Unhealthy" ? warning.message : undefined;
   const code = exitCode === 0 && probe === undefined ? "PodExiting" : "PodCrashing";
   return { code, ...common, detail: detail ?? probe, parameters: { container, exitCode, restarts }, next };
+}
+
+/** A pod can become ready at each restart, so only the Events of a crash loop tell when it began. */
+function backOffsSince({ metadata }: Pod, container: string, context: RuleContext): readonly (string | undefined)[] {
+  return context
+    .warningsOf(metadata)
+    .filter(
+      ({ reason, involvedObject }) => reason === "BackOff" && involvedObject?.fieldPath?.endsWith(`{${container}}`),
+    )
+    .filter((event) => context.ageMs(lastSeen(event)) < backOffMsMax + recentMs)
+    .map(({ firstTimestamp, eventTime }) => firstTimestamp ?? eventTime);
 }
 
 function mustKeepRunning({ spec }: Pod, { name }: ContainerStatus): boolean {
