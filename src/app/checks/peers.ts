@@ -3,9 +3,10 @@ import type { Node } from "../../api/types/core.v1.ts";
 import { addressAt, cidrOf, familyOf, joinHostPort } from "../../lib/base/index.ts";
 import { RouteSocket } from "../../lib/netlink/index.ts";
 import type { NodeConfig } from "../config/config.ts";
+import { tryConnect } from "../parts/try-connect.ts";
 import { type Check, failed, ok, orElse, type Verdict } from "./finding.ts";
 import { lookUp } from "./machine.ts";
-import { isPacketDelivered, probePort } from "./probes.ts";
+import { answerWithinMs, isPacketDelivered } from "./probes.ts";
 
 export interface Endpoint {
   readonly node: string;
@@ -37,10 +38,10 @@ function kubeletOf(node: Node): readonly Endpoint[] {
 export async function checkEndpoints(endpoints: readonly Endpoint[]): Promise<readonly Verdict[]> {
   if (endpoints.length === 0) return [];
   const verdicts = endpoints.map(async ({ node, address, port, purpose }) => {
-    const state = await probePort(address, port);
+    const answer = await tryConnect({ address, port }, answerWithinMs);
     const what = `the ${purpose} of ${node} at ${joinHostPort(address, port)}`;
-    if (state === "open") return [];
-    if (state === "closed")
+    if (answer === "accepted") return [];
+    if (answer === "refused")
       return [
         failed(`${what} refuses connections`, `Start the agent on ${node}, or open TCP port ${port} in its firewall.`),
       ];

@@ -1,23 +1,8 @@
 /** Probes of the network. They need nothing on the other machine but its kernel. */
 import { createSocket } from "node:dgram";
-import { connect } from "node:net";
 import { familyOf } from "../../lib/base/index.ts";
 
-const answerWithinMs = 2500;
-
-/** `closed`: the machine answers, but no program listens. `silent`: it is down, or a firewall drops the packets. */
-export type PortState = "open" | "closed" | "silent";
-
-export function probePort(host: string, port: number): Promise<PortState> {
-  const { promise, resolve } = Promise.withResolvers<PortState>();
-  const socket = connect({ host, port }, () => resolve("open"));
-  socket.on("error", (error: NodeJS.ErrnoException) => resolve(error.code === "ECONNREFUSED" ? "closed" : "silent"));
-  const timer = setTimeout(resolve, answerWithinMs, "silent");
-  return promise.finally(() => {
-    clearTimeout(timer);
-    socket.destroy();
-  });
-}
+export const answerWithinMs = 2500;
 
 /** Of IP and UDP. */
 const headerBytes = { IPv4: 28, IPv6: 48 } as const;

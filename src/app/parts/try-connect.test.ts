@@ -5,7 +5,7 @@ test("a kubelet's port answers, refuses, or is impossible; the promise never rej
   const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const { port } = listener;
   const to = (target: { readonly port: number; readonly address?: string }) =>
-    tryConnect({ name: "n1", address: "127.0.0.1", ...target });
+    tryConnect({ address: "127.0.0.1", ...target });
   expect(await to({ port })).toBe("accepted");
   listener.stop(true);
   expect(await to({ port })).toBe("refused");

@@ -1,14 +1,20 @@
-/** Tries to open a TCP connection, to learn whether the machine of a silent node is alive. */
+/** Tries to open a TCP connection, to learn whether a machine is alive and a program listens on it. */
 import { connect } from "node:net";
 import type { ProbeAnswer, ProbeTarget } from "../../store/cluster/index.ts";
 
 /** The kernel repeats a lost SYN after one second. */
-const timeoutMs = 1_400;
+const defaultTimeoutMs = 1_400;
 /** After a pause of this process its timers run before its sockets are read, so an answer may be waiting. */
 const readMs = 100;
 
-/** Never rejects. `connect` throws for an impossible port, which a kubelet may have written into its Node. */
-export function tryConnect({ address, port }: ProbeTarget): Promise<ProbeAnswer> {
+/**
+ * `refused`: the machine answers, but no program listens. `none`: it is down, or a firewall drops the packets. Never
+ * rejects: `connect` throws for an impossible port, which a kubelet may have written into its Node.
+ */
+export function tryConnect(
+  { address, port }: Pick<ProbeTarget, "address" | "port">,
+  timeoutMs = defaultTimeoutMs,
+): Promise<ProbeAnswer> {
   return new Promise<ProbeAnswer>((resolve) => {
     const socket = connect({ host: address, port });
     const finish = (answer: ProbeAnswer): void => {
