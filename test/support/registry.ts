@@ -51,6 +51,7 @@ export function buildImage(
       WorkingDir: "/srv",
       User: "app",
       StopSignal: "SIGINT",
+      ExposedPorts: { "9000/tcp": {}, "53/udp": {}, "80": {}, "99999/tcp": {} },
     },
     rootfs: { type: "layers", diff_ids: tars.map(sha256) },
   });

@@ -3,7 +3,8 @@ import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { askControl } from "../../app/index.ts";
-import { applyChanges } from "../../node/runtime/images/index.ts";
+import { applyChanges, fullName } from "../../node/runtime/images/index.ts";
+import type { ImageStatus } from "../../node/runtime/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";
@@ -22,6 +23,8 @@ export interface ImageOptions {
 }
 
 const selfReference = "kubun.local/agent:latest";
+/** Of several exposed ports, these are suggested first. */
+const httpPorts = [80, 8080, 8000, 3000];
 
 export async function listImages(io: Io, options: ImageOptions): Promise<void> {
   const images = await withProgress(io, "reading the list", () => askControl(agentOf(options), "listImages"));
@@ -51,7 +54,7 @@ export async function loadImage(io: Io, archive: string, options: ImageOptions):
   );
   const names = resultOf(io, loaded);
   io.out(names.map((name) => `loaded ${name}\n`).join(""));
-  suggestDeploy(io, names[0]);
+  await suggestDeploy(io, names[0], options);
 }
 
 export async function importImage(io: Io, [tar = "", given]: readonly string[], options: ImageOptions): Promise<void> {
@@ -62,7 +65,7 @@ export async function importImage(io: Io, [tar = "", given]: readonly string[], 
     withFile(tar, (path) => askControl(agentOf(options), "importImage", { path, ...settings })),
   );
   io.out(`imported ${reference} (${shortId(resultOf(io, loaded))})\n`);
-  suggestDeploy(io, reference);
+  await suggestDeploy(io, reference, options);
 }
 
 export async function pullImage(io: Io, reference: string, options: ImageOptions): Promise<void> {
@@ -85,12 +88,21 @@ export async function buildSelf(io: Io, options: ImageOptions): Promise<void> {
 }
 
 /** Scripts get no advice. */
-function suggestDeploy(io: Io, reference: string | undefined): void {
+async function suggestDeploy(io: Io, reference: string | undefined, options: ImageOptions): Promise<void> {
   if (!io.interactive || reference === undefined || reference.startsWith("sha256:")) return;
+  io.error(deployAdvice(reference, await askControl(agentOf(options), "listImages")));
+}
+
+/** The command that runs the image `reference`, which is among `images`. */
+export function deployAdvice(reference: string, images: readonly Pick<ImageStatus, "repoTags" | "tcpPorts">[]): string {
+  const tag = fullName(reference) ?? reference;
+  const ports = images.find(({ repoTags }) => repoTags.includes(tag))?.tcpPorts ?? [];
+  const port = httpPorts.find((each) => ports.includes(each)) ?? ports[0];
   const image = reference.replace(/^docker\.io\/(library\/)?/, "");
   const name = image.split("/").at(-1)!.split(/[:@]/)[0]!.replaceAll(/[._]+/g, "-");
-  const command = asTyped(`agent deploy ${name} --image ${image} --port 8080`);
-  io.error(`\nNext, with the port at which the program listens:\n  ${command}\n`);
+  const command = asTyped(`agent deploy ${name} --image ${image} --port ${port ?? 8080}`);
+  const which = port === undefined ? "the port at which the program listens" : "a port that the image exposes";
+  return `\nNext, with ${which}:\n  ${command}\n`;
 }
 
 function resultOf<T>(io: Io, { result, warnings }: { readonly result: T; readonly warnings: readonly string[] }): T {

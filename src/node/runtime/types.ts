@@ -132,6 +132,8 @@ export interface ImageStatus {
   readonly pinned: boolean;
   /** As the image configuration says, e.g. `1000:1000`, `nobody` or empty. */
   readonly user: string;
+  /** The ports that the image exposes, in ascending order. Absent if it has none, or the runtime does not tell. */
+  readonly tcpPorts?: readonly number[];
 }
 
 export interface RuntimeVersion {

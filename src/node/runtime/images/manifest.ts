@@ -17,6 +17,8 @@ export interface ImageManifest {
 
 export interface ImageConfig {
   readonly diffIds: readonly string[];
+  /** Those of `EXPOSE`, in ascending order. */
+  readonly tcpPorts: readonly number[];
   readonly process: ImageProcessConfig;
 }
 
@@ -99,6 +101,7 @@ export function parseImageConfig(text: string): ImageConfig {
   const config = (document["config"] ?? {}) as Record<string, unknown>;
   return {
     diffIds,
+    tcpPorts: tcpPortsOf(config["ExposedPorts"]),
     process: {
       entrypoint: strings(config["Entrypoint"]),
       cmd: strings(config["Cmd"]),
@@ -108,6 +111,12 @@ export function parseImageConfig(text: string): ImageConfig {
       stopSignal: textOf(config["StopSignal"]),
     },
   };
+}
+
+/** The keys are `80/tcp`, `53/udp`, or `80` for TCP. */
+function tcpPortsOf(exposed: unknown): readonly number[] {
+  const ports = Object.keys(exposed ?? {}).map((key) => Number(/^(\d+)(\/tcp)?$/.exec(key)?.[1]));
+  return ports.filter((port) => port >= 1 && port <= 65_535).sort((a, b) => a - b);
 }
 
 function parseDescriptor(value: unknown): Descriptor {

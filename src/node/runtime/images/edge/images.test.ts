@@ -53,6 +53,7 @@ describe.skipIf(!isRoot)("images", () => {
       sizeBytes: 3,
       pinned: false,
       user: "app",
+      tcpPorts: [80, 9000],
     });
     expect((await service.status(`${name}@${sha256(manifest)}`))?.id).toBe(id);
     expect((await service.status(id.slice(7, 19)))?.id).toBe(id);

@@ -42,7 +42,7 @@ export class Layers {
   /** Resolves with the id of the image. */
   async install(image: Installation): Promise<string> {
     const { manifest, origin, signal } = image;
-    const { diffIds, process } = parseImageConfig(image.config);
+    const { diffIds, ...config } = parseImageConfig(image.config);
     if (diffIds.length !== manifest.layers.length) {
       throw new RuntimeError("ImagePullFailed", "malformed image: layers and diff ids do not match");
     }
@@ -59,7 +59,7 @@ export class Layers {
     if (failed) throw failed.reason;
     const sizeBytes = layers.reduce((sum, { bytes }) => sum + bytes, 0);
     const id = manifest.config.digest;
-    this.#store.putImage({ ...image.record, id, layers: layers.map(({ number }) => number), sizeBytes, process });
+    this.#store.putImage({ ...image.record, id, layers: layers.map(({ number }) => number), sizeBytes, ...config });
     return id;
   }
 

@@ -38,6 +38,8 @@ export interface ImageRecord {
   readonly layers: readonly number[];
   readonly sizeBytes: number;
   readonly process: ImageProcessConfig;
+  /** Absent in older records. */
+  readonly tcpPorts?: readonly number[];
   /** Digests of the image's original files. None for an image from a registry. */
   readonly blobs?: readonly string[];
   /** Those of `repoTags` that came from other nodes. */
@@ -247,10 +249,18 @@ export class ImageStore {
 }
 
 export function statusOf(image: ImageRecord): ImageStatus {
-  const { id, repoTags, repoDigests, sizeBytes, copiedTags = [] } = image;
+  const { id, repoTags, repoDigests, sizeBytes, copiedTags = [], tcpPorts = [] } = image;
   // An image that neither a registry nor another node has given was loaded here. It is kept as long as it has a name.
   const pinned = repoDigests.length === 0 && repoTags.some((tag) => !copiedTags.includes(tag));
-  return { id, repoTags, repoDigests, sizeBytes, pinned, user: image.process.user };
+  return {
+    id,
+    repoTags,
+    repoDigests,
+    sizeBytes,
+    pinned,
+    user: image.process.user,
+    ...(tcpPorts.length > 0 && { tcpPorts }),
+  };
 }
 
 const smallFileBytesMax = 1024 * 1024;
