@@ -7,7 +7,7 @@ import { unmountTree } from "../../lib/linux/edge/index.ts";
 import { destroyDns } from "../../node/dns/edge/index.ts";
 import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "../../node/kubelet/edge/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
-import { createDataplanes, NftPacketCounters } from "../../node/proxy/edge/index.ts";
+import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "../../node/proxy/edge/index.ts";
 import { clusterFamilies } from "../config/addresses.ts";
 import { resolveConfig, type RuntimeName } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -106,6 +106,8 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
   const world = createSystemWorld({ level: "error" });
   const { nodeName, podCidr, serviceCidr, dnsAddress } = node;
   const config = resolveConfig({ dataDir: paths.root, nodeName, podCidr, serviceCidr });
+  // The network removes its directory, and the former values with it.
+  restoreConntrackSettings(paths.network);
   if (node.runtime !== "simulated") {
     const ownCidr = node.nodePodCidr ?? firstNodeCidr(podCidr);
     await createNetwork({ world, config, paths, podCidr: ownCidr }).destroy();

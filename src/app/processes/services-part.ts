@@ -15,6 +15,7 @@ import {
 import { ConnectionMeter, createProxy, TrafficReporter } from "../../node/proxy/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/config.ts";
+import { dataPaths } from "../config/paths.ts";
 import { RunningParts } from "../running-parts.ts";
 import { superviseProcess } from "../supervision/supervisor.ts";
 import { type ApiAccess, connectToApi } from "./api-access.ts";
@@ -92,7 +93,7 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
     });
     proxy.start();
     await proxy.synced;
-    if (name !== "userspace") raiseConntrackSettings(world.log);
+    if (name !== "userspace") raiseConntrackSettings(dataPaths(config.dataDirectory).network, world.log);
     // Rules come first: whoever learns of the address must be served.
     const announcer = startAnnouncer({
       ...{ world, services, nodes, client, nodeName: config.nodeName },

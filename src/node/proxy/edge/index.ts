@@ -3,4 +3,4 @@ export type { DataplaneOptions, ProxyMode } from "./create-dataplane.ts";
 export { HealthCheckPorts } from "./health-checks.ts";
 export { NftPacketCounters } from "./packet-counters.ts";
 export { releasePorts } from "./release-ports.ts";
-export { raiseConntrackSettings } from "./conntrack-settings.ts";
+export { raiseConntrackSettings, restoreConntrackSettings } from "./conntrack-settings.ts";
