@@ -1,6 +1,7 @@
 /** Bundles src/dashboard for browsers. scripts/sites.ts puts the result into the binary. */
 import { basename, dirname, resolve } from "node:path";
 import type { BuildConfig, BunPlugin } from "bun";
+import { logoSvg } from "../src/dashboard/model/logo.ts";
 import type { Site } from "../src/lib/sites/index.ts";
 
 const sources = resolve(import.meta.dir, "../src");
@@ -72,17 +73,13 @@ function firstChunks({ entry, files }: Bundle): readonly string[] {
   return [...chunks];
 }
 
-const icon =
-  `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24"><rect width="24" height="24" rx="7" fill="#4a48d4"/>` +
-  `<path d="M8.5 6v12M16 9l-7.5 5M11.5 12.2 16.5 18" stroke="#fff" stroke-width="2.2" stroke-linecap="round"/></svg>`;
-
 function indexPage([script, ...chunks]: readonly string[], styles: string): string {
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>kubun</title>
-<link rel="icon" href="data:image/svg+xml,${encodeURIComponent(icon)}">
+<link rel="icon" href="data:image/svg+xml,${encodeURIComponent(logoSvg)}">
 <link rel="stylesheet" href="${assets}${styles}">
 ${chunks.map((name) => `<link rel="modulepreload" href="${assets}${name}">\n`).join("")}<script type="module" src="${assets}${script}"></script>
 <div id="app"></div>

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { version } from "../../package.json";
+import { logoSvg } from "../../src/dashboard/model/logo.ts";
 import type { Site } from "../../src/lib/sites/index.ts";
 import { type Frame, layout } from "./layout.ts";
 import { addressOf, homeFile, pageFiles, readNavigation, siteRoot } from "./navigation.ts";
@@ -31,7 +32,7 @@ export async function buildDocs(): Promise<Site> {
     navigation,
     version,
     assets: {
-      ...{ style: asset("style.css"), script: asset("page.js"), icon: asset("icon.svg") },
+      ...{ style: asset("style.css"), script: asset("page.js"), icon: addAsset(files, "icon.svg", logoSvg) },
       search: addAsset(files, "search.js", search),
     },
   };

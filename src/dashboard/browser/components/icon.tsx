@@ -47,6 +47,7 @@ import {
   Ban,
   Eye,
 } from "lucide";
+import { logoLetter } from "../../model/logo.ts";
 import { h } from "preact";
 
 const icons = {
@@ -91,7 +92,7 @@ export function Logo() {
   return (
     <svg class="logo" viewBox="0 0 24 24" aria-hidden="true">
       <rect width="24" height="24" rx="7" />
-      <path d="M8.5 6v12M16 9l-7.5 5M11.5 12.2 16.5 18" />
+      <path d={logoLetter} />
     </svg>
   );
 }
