@@ -30,9 +30,15 @@ const { page } = await visit(browser, command.link, { viewport: { width: 1200, h
 for (const [name, [path, last]] of Object.entries(pictures)) {
   await goTo(page, path);
   await page.locator(last).first().waitFor();
+  await page.waitForFunction(`!document.querySelector("[aria-busy=true], .loading")`);
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme });
-    await Bun.sleep(2_000);
-    await page.screenshot({ path: `docs/dashboard/${name}${colorScheme === "dark" ? "-dark" : ""}.png` });
+    await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
+    // The charts are drawn anew in the colours of the theme.
+    await page.evaluate("new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))");
+    await page.screenshot({
+      animations: "disabled",
+      path: `docs/dashboard/${name}${colorScheme === "dark" ? "-dark" : ""}.png`,
+    });
   }
 }
