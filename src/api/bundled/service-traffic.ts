@@ -7,7 +7,7 @@ import { defineOwnKind, object, text } from "./own-kind.ts";
 
 export interface ServiceTraffic extends KubeObject {
   readonly spec: ServiceTrafficSpec;
-  /** `reports`: by `<node>/<proxy>`. Each proxy writes only its own entry. */
+  /** `reports`: by `<node>/<proxy>`. TrafficReportAuthors keeps a worker to its own entries. */
   readonly status?: { readonly reports?: Readonly<Record<string, TrafficReport>> };
 }
 

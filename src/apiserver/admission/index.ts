@@ -31,6 +31,7 @@ import { runtimeClass } from "./plugins/runtime-class.ts";
 import { serviceAccount } from "./plugins/service-account.ts";
 import { storageObjectInUseProtection } from "./plugins/storage-object-in-use-protection.ts";
 import { taintNodesByCondition } from "./plugins/taint-nodes-by-condition.ts";
+import { trafficReportAuthors } from "./plugins/traffic-report-authors.ts";
 import { mutatingPolicies } from "./policies/mutating.ts";
 import { paramAccess } from "./policies/param-access.ts";
 import { validatingPolicies } from "./policies/validating.ts";
@@ -71,6 +72,7 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
     paramAccess(context),
     deviceRequests(context),
     claimStatusAuthors(context),
+    trafficReportAuthors,
     mutatingPolicies(context),
     mutatingWebhooks(context),
     validatingPolicies(context),

@@ -1,8 +1,9 @@
 /** HorizontalPodAutoscalers with the real API server, and the other controllers. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "../../../src/api/client/index.ts";
-import { findCondition } from "../../../src/api/index.ts";
+import { findCondition, noTraffic, serviceTraffic } from "../../../src/api/index.ts";
 import type { HorizontalPodAutoscalerSpec } from "../../../src/api/types/autoscaling.v2.ts";
+import { nodeGroup } from "../../../src/store/cluster/index.ts";
 import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
 import { exposeWeb } from "./traffic.ts";
 
@@ -70,4 +71,35 @@ test("the range holds without any metric, and what is wrong is in the conditions
   await expect(autoscale(cluster, "cpu", { minReplicas: 0, metrics: [] })).rejects.toThrow(
     "at least one Object or External metric",
   );
+});
+
+test("a worker can write and remove only the traffic reports of its own proxies", async () => {
+  await using cluster = await start();
+  const web = await exposeWeb(cluster);
+  await autoscale(cluster, "web", {});
+  await cluster.until(web.spec, web.informer);
+  const write = (node: string, reports: object | null) =>
+    cluster
+      .clientAs({ username: "system:kube-proxy", groups: [nodeGroup(node), "system:authenticated"] })
+      .patch(
+        serviceTraffic,
+        { name: "web", namespace: "default" },
+        { status: { reports } },
+        { type: "merge", subresource: "status" },
+      )
+      .then(({ status }) => Object.keys(status?.reports ?? {}).sort(), String);
+  const report = { ...noTraffic, periodMs: 1000, time: "1" };
+  expect(await write("n1", { "n1/ingress": report })).toEqual(["n1/ingress"]);
+  expect(await write("n2", { "n2/proxy": report })).toEqual(["n1/ingress", "n2/proxy"]);
+  const forgeries = [
+    { "n1/ingress": { requests: 9 } },
+    { "n1/ingress": null },
+    null,
+    { "n3/proxy": report },
+    { "n2/third": report },
+  ];
+  for (const reports of forgeries) {
+    expect(await write("n2", reports)).toEndWith('node "n2" can only change the reports n2/proxy and n2/ingress');
+  }
+  expect(await write("n2", { "n2/proxy": null })).toEqual(["n1/ingress"]);
 });

@@ -1,0 +1,29 @@
+/**
+ * TrafficReportAuthors: a worker can change only the reports of its own proxies in the status of a ServiceTraffic. All
+ * proxies have one user name, but the certificates of a worker have a group with the name of their node.
+ */
+import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "../../../api/index.ts";
+import { ownGroupPrefix } from "../../authn/token-authenticator.ts";
+import { type AdmissionPlugin, forResource } from "../plugin.ts";
+
+const resource = { group: serviceTraffic.group, resource: serviceTraffic.plural };
+const workerGroupPrefix = `${ownGroupPrefix}node:`;
+const proxies = ["proxy", "ingress"];
+
+export const trafficReportAuthors: AdmissionPlugin = {
+  name: "TrafficReportAuthors",
+  isRequired: true,
+  operations: ["UPDATE"],
+  matches: forResource(resource, "status"),
+  validate({ name, object, old, user }) {
+    const node = user.groups.find((each) => each.startsWith(workerGroupPrefix))?.slice(workerGroupPrefix.length);
+    if (node === undefined) return;
+    const [next, before] = [object, old].map((each) => (each as ServiceTraffic).status?.reports ?? {});
+    const own = proxies.map((proxy) => `${node}/${proxy}`);
+    const foreign = Object.keys({ ...next, ...before }).find(
+      (key) => !own.includes(key) && !semanticallyEqual(next![key], before![key]),
+    );
+    if (foreign === undefined) return;
+    throw forbidden(resource, name, `node "${node}" can only change the reports ${own.join(" and ")}`);
+  },
+};
