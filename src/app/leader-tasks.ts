@@ -178,7 +178,7 @@ function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } 
 
 const ingressOptions = ({ world, config }: LeaderContext) => ({
   ingress: { userOfPort: (port: number) => portUser(config, port) },
-  hostCertificates: hostCertificateIssuer(world),
+  hostCertificates: hostCertificateIssuer(world, config),
 });
 
 function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {

@@ -4,13 +4,14 @@ import type { HostCertificateIssuer, IssuedCertificate } from "../../control/con
 import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "../../lib/acme/index.ts";
 import type { World } from "../../lib/base/index.ts";
 import { createAuthority, createSigningRequest, issueCertificate } from "../../lib/pki/index.ts";
+import { type IngressPorts, isAnswered } from "./challenge-check.ts";
 
 const authorityDays = 3_650;
 /** Browsers refuse certificates that are valid for longer than 398 days. */
 const certificateDays = 365;
 const requestMsMax = 30_000;
 
-export function hostCertificateIssuer({ clock }: Pick<World, "clock">): HostCertificateIssuer {
+export function hostCertificateIssuer({ clock }: Pick<World, "clock">, ports: IngressPorts): HostCertificateIssuer {
   const accountOf = (text: string): AccountKey => JSON.parse(text) as AccountKey;
   return {
     async createAuthority() {
@@ -37,6 +38,7 @@ export function hostCertificateIssuer({ clock }: Pick<World, "clock">): HostCert
     },
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
+    isAnswered: (address, question) => isAnswered(ports, address, question),
     async order({ email, server: directory }, account, hosts, challenge) {
       const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
       const client = new AcmeClient({ directory, email, accountKey: accountOf(account), send, clock });

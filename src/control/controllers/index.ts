@@ -34,5 +34,5 @@ export function controllerPermissions(names?: readonly string[]): ReadonlyMap<st
 
 export { kubeletServingSigner } from "./certificates/plan.ts";
 export type { ControllerDescriptor, ControllerOptions, LoadBalancerOptions, PolicyRule } from "./controller.ts";
-export type { HostCertificateIssuer, IssuedCertificate } from "./ingress/host-certificates.ts";
+export type { ChallengeQuestion, HostCertificateIssuer, IssuedCertificate } from "./ingress/host-certificates.ts";
 export { informerIdentity, type Controllers } from "./run.ts";

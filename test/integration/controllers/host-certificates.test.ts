@@ -15,11 +15,12 @@ const ingress = (name: string, host: string): Ingress => ({
 });
 
 async function start(order: HostCertificateIssuer["order"]) {
-  const system = createSystemWorld({ level: "error" });
-  // The controller waits three seconds for the nodes.
-  const after: typeof system.clock.after = (ms, callback) => system.clock.after(ms === 3_000 ? 0 : ms, callback);
-  const world = { ...system, clock: { ...system.clock, after } };
-  const hostCertificates = { ...hostCertificateIssuer(world), order };
+  const world = createSystemWorld({ level: "error" });
+  /** `<type> <address>` of each question to a node. */
+  const asked: string[] = [];
+  const isAnswered: HostCertificateIssuer["isAnswered"] = async (address, { type }) =>
+    !!asked.push(`${type} ${address}`);
+  const hostCertificates = { ...hostCertificateIssuer(world, { httpPort: 0, httpsPort: 0 }), order, isAnswered };
   const controllerOptions = { hostCertificates, ingress: { userOfPort: () => undefined } };
   const cluster = await startCluster({ world, controllers: true, controllerOptions });
   const classes = cluster.informers.informer(resources.ingressClasses);
@@ -29,6 +30,7 @@ async function start(order: HostCertificateIssuer["order"]) {
   const issuerOf = (host: string) =>
     secrets.get(`default/${host}-kubun-tls`)?.metadata.annotations?.["kubun.dev/issuer"];
   return Object.assign(cluster, {
+    asked,
     signed: (host: string, issuer: string) => cluster.until(() => issuerOf(host) === issuer, secrets),
     event: (reason: string) => cluster.until(() => [...events.list()].find((each) => each.reason === reason), events),
   });
@@ -45,11 +47,15 @@ test("when HTTP-01 fails, TLS-ALPN-01 is tried; meanwhile, other hosts get certi
     return { cert: "certificate", key: "key", notAfterMs: Date.now() + 6 * 86_400_000 };
   });
   const { client } = cluster;
+  const addresses = [{ type: "InternalIP", address: "10.0.0.1" }];
+  const status = { addresses, conditions: [{ type: "Ready", status: "True" }] };
+  await client.create(resources.nodes, { metadata: { name: "n1" }, status });
   const patch = { metadata: { annotations: { "kubun.dev/acme-email": "a@b.test" } } };
   await client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
   await client.create(resources.ingresses, ingress("a", "a.test"));
   expect((await cluster.event("CertificateFailed")).message).toEndWith("(http-01): port 80 is closed");
   await published.promise;
+  expect(cluster.asked).toEqual(["http-01 10.0.0.1", "tls-alpn-01 10.0.0.1"]);
   const { metadata } = await client.get(resources.ingressClasses, { name: "kubun" });
   expect(metadata.annotations?.["kubun.dev/acme-tls-challenge"]).toBe("a.test=token");
 

@@ -2,32 +2,37 @@
 import { resourceReferences } from "../../../api/client/index.ts";
 import { ownClassName } from "../../../api/routing/index.ts";
 import type { Challenge } from "../../../lib/acme/index.ts";
-import { sleep } from "../../../lib/base/index.ts";
+import { sleep, type World } from "../../../lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 import { keepSecret } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   annotations,
+  type ChallengeQuestion,
   type HostCertificateIssuer,
   type IssuedCertificate,
 } from "./host-certificates.ts";
 
 const accountName = "kubun-acme-account";
-/** For all nodes to see an annotation and to make a certificate. Nodes do not report that. */
-const spreadMs = 3_000;
+/** For all nodes to see an annotation and to make a certificate. */
+const spreadMsMax = 10_000;
+const askAgainMs = 200;
 
 export interface Order {
   readonly issuer: HostCertificateIssuer;
   readonly acme: AcmeSettings;
   readonly hosts: readonly string[];
   readonly challenge: Challenge["type"];
+  /** Of the nodes that the ACME server may ask. */
+  readonly addresses: readonly string[];
 }
 
 /** Rejects with what the ACME server says. Orders must not overlap. */
 export async function orderCertificate(
   { client, world }: Pick<ControllerContext, "client" | "world">,
-  { issuer, acme, hosts, challenge }: Order,
+  order: Order,
 ): Promise<IssuedCertificate> {
+  const { issuer, acme, hosts, challenge } = order;
   const { ingressClasses } = resourceReferences;
   const annotate = (name: string, value: string | null) =>
     client.patch(
@@ -36,20 +41,45 @@ export async function orderCertificate(
       { metadata: { annotations: { [name]: value } } },
       { type: "merge" },
     );
-  const publish = async (name: string, value: string): Promise<void> => {
-    await annotate(name, value);
-    await sleep(world.clock, spreadMs);
-  };
   const { data } = await keepSecret(client, accountName, async () => ({ key: await issuer.createAccount() }));
   const account = atob(data!["key"]!);
   const thumbprint = await issuer.thumbprint(account);
-  if (thumbprint !== acme.thumbprint) await publish(annotations.thumbprint, thumbprint);
-  if (challenge === "http-01") return issuer.order(acme, account, hosts, { type: challenge });
-  const prepare = (host: string, token: string) => publish(annotations.challenge, `${host}=${token}`);
+  if (thumbprint !== acme.thumbprint) await annotate(annotations.thumbprint, thumbprint);
+  if (challenge === "http-01") {
+    // A node that answers for one host and token answers for all.
+    await untilAnswered(world, order, { type: challenge, host: hosts[0]!, token: "self-check", thumbprint });
+    return issuer.order(acme, account, hosts, { type: challenge });
+  }
+  const prepare = async (host: string, token: string): Promise<void> => {
+    await annotate(annotations.challenge, `${host}=${token}`);
+    await untilAnswered(world, order, { type: challenge, host, token, thumbprint });
+  };
   try {
     return await issuer.order(acme, account, hosts, { type: challenge, prepare });
   } finally {
     // A certificate that is signed already must not be lost. The next order replaces an annotation that stays.
     await annotate(annotations.challenge, null).catch(() => undefined);
   }
+}
+
+/**
+ * ACME servers allow few failed validations, so the nodes are asked first. Nodes that stay silent do not stop the order: a
+ * firewall may keep this server from their ports, or the host may not lead to them.
+ */
+export async function untilAnswered(
+  { clock, log }: Pick<World, "clock" | "log">,
+  { issuer, addresses }: { readonly issuer: Pick<HostCertificateIssuer, "isAnswered"> } & Pick<Order, "addresses">,
+  question: ChallengeQuestion,
+): Promise<void> {
+  const endMs = clock.monotonicMs() + spreadMsMax;
+  let silent = addresses;
+  for (;;) {
+    const answers = await Promise.all(silent.map((address) => issuer.isAnswered(address, question)));
+    silent = silent.filter((_, index) => !answers[index]);
+    if (silent.length === 0) return;
+    if (clock.monotonicMs() >= endMs) break;
+    await sleep(clock, askAgainMs);
+  }
+  const { type, host } = question;
+  log.warn("some nodes do not answer an ACME challenge; the order goes on", { type, host, addresses: silent });
 }

@@ -3,11 +3,12 @@
  * an ACME server if the IngressClass `kubun` has an e-mail address. The leader does that for all nodes, which find the
  * certificates in Secrets.
  */
-import { keyOf, type KubeObject } from "../../../api/index.ts";
+import { keyOf, type KubeObject, nodeAddressOf } from "../../../api/index.ts";
 import { createOwnWrites, type ReconcileResult, resourceReferences } from "../../../api/client/index.ts";
 import { keyOfOwner, ownClassName, type RouteCertificate } from "../../../api/routing/index.ts";
 import { within } from "../../../lib/base/index.ts";
 import { catchUpMs, type ControllerContext, type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
+import { isEligible } from "../load-balancer/node-addresses.ts";
 import { errorText } from "../shared/failures.ts";
 import { followRouting } from "../shared/routing.ts";
 import { ifFound } from "../shared/writes.ts";
@@ -33,6 +34,8 @@ const periodMs = 3_600_000;
 const soonMs = 10_000;
 /** Without the definitions of the Gateway API, there is nothing to wait for. */
 const gatewaysMsMax = 5_000;
+/** Before a validation. Other nodes learn of a challenge at about the same time. */
+const askedNodesMax = 100;
 /**
  * Delays after failures. Orders take turns with the two challenges, and the first ones often fail because the DNS entry is too
  * new. Let's Encrypt allows five failures for a host in an hour.
@@ -59,6 +62,7 @@ class Certificates {
   readonly watches;
   readonly #context: ControllerContext;
   readonly #routing;
+  readonly #nodes;
   readonly #secrets;
   readonly #written;
   #gatewaysKnown: Promise<void> | undefined;
@@ -72,6 +76,7 @@ class Certificates {
   constructor(context: ControllerContext) {
     this.#context = context;
     this.#routing = followRouting(context.informers, issuers);
+    this.#nodes = context.informers.informer(resourceReferences.nodes);
     this.#secrets = context.informers.informer(resourceReferences.secrets, { metadataOnly: true });
     this.#written = createOwnWrites(this.#secrets);
     // A deleted certificate comes back, and one of a user is looked at.
@@ -149,7 +154,13 @@ class Certificates {
   #order(by: HostCertificateIssuer, acme: AcmeSettings, certificate: RouteCertificate): Promise<void> {
     const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
     const challenge = failures % 2 === 0 ? "http-01" : "tls-alpn-01";
-    const sign = () => orderCertificate(this.#context, { issuer: by, acme, hosts: certificate.hosts, challenge });
+    // External addresses often cannot be reached from inside.
+    const nodes = [...this.#nodes.list()].filter(isEligible).slice(0, askedNodesMax);
+    const addresses = nodes.flatMap(
+      (node) => nodeAddressOf(node, "InternalIP", "IPv4") ?? nodeAddressOf(node, "InternalIP", "IPv6") ?? [],
+    );
+    const sign = () =>
+      orderCertificate(this.#context, { issuer: by, acme, hosts: certificate.hosts, challenge, addresses });
     const signer = URL.parse(acme.server)?.host ?? acme.server;
     return this.#issue(certificate, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
   }

@@ -1,0 +1,40 @@
+import { expect, test } from "bun:test";
+import { listenHttp, loadTlsContext } from "../../lib/http/index.ts";
+import { createChallengeCertificate } from "../../lib/pki/index.ts";
+import { isAnswered } from "./challenge-check.ts";
+
+const hostname = "127.0.0.1";
+const right = { host: "a.test", token: "token", thumbprint: "print" };
+
+/** For the right question, and for three that differ from it. */
+const answersAt = (port: number, type: "http-01" | "tls-alpn-01") =>
+  Promise.all(
+    [{}, { host: "b.test" }, { token: "other" }, { thumbprint: "other" }].map((change) =>
+      isAnswered({ httpPort: port, httpsPort: port }, hostname, { type, ...right, ...change }),
+    ),
+  );
+
+test("HTTP-01 is answered only by the right body", async () => {
+  const server = Bun.serve({
+    ...{ hostname, port: 0 },
+    fetch: ({ url }) => new Response(url === "http://a.test/.well-known/acme-challenge/token" ? "token.print" : "no"),
+  });
+  const port = server.port!;
+  expect(await answersAt(port, "http-01")).toEqual([true, false, false, false]);
+  await server.stop(true);
+  expect(await answersAt(port, "http-01")).not.toContain(true);
+});
+
+test("TLS-ALPN-01 is answered only by the right certificate", async () => {
+  const request = { host: "a.test", keyAuthorization: "token.print", nowMs: Date.now() };
+  const { certificate: cert, key } = await createChallengeCertificate(request);
+  const context = loadTlsContext({ cert, key });
+  const server = listenHttp({
+    ...{ hostname, port: 0, onRequest: () => () => expect.unreachable() },
+    tls: { cert, key, find: () => undefined, findChallenge: (name) => (name === "a.test" ? context : undefined) },
+  });
+  const { port } = server;
+  expect(await answersAt(port, "tls-alpn-01")).toEqual([true, false, false, false]);
+  await server.close(0);
+  expect(await answersAt(port, "tls-alpn-01")).not.toContain(true);
+});

@@ -1,0 +1,19 @@
+import { expect, test } from "bun:test";
+import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { untilAnswered } from "./acme-order.ts";
+
+test.each([
+  ["at once if all nodes answer", { a: 0, b: 0 }, 0],
+  ["when the last node answers", { a: 0, b: 4_000 }, 4_000],
+  ["after ten seconds if a node stays silent", { a: 0, b: Infinity }, 10_000],
+])("a validation begins %s", async (_, answersFromMs: Record<string, number>, expectedMs) => {
+  const world = createFakeWorld();
+  const startMs = world.clock.monotonicMs();
+  const elapsedMs = () => world.clock.monotonicMs() - startMs;
+  const issuer = { isAnswered: async (address: string) => elapsedMs() >= answersFromMs[address]! };
+  const question = { type: "http-01", host: "a.test", token: "t", thumbprint: "p" } as const;
+  const endedMs = untilAnswered(world, { issuer, addresses: ["a", "b"] }, question).then(elapsedMs);
+  await world.advance(0);
+  await world.advance(20_000);
+  expect(await endedMs).toBe(expectedMs);
+});
