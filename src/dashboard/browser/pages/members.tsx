@@ -50,22 +50,24 @@ function Quorum({ members }: { readonly members: readonly Member[] }) {
 }
 
 function MemberCard({ name, role, id, address, zone, behind, isActive, lostEntries }: Member) {
+  // Only a leader knows which members answer.
+  const isUnknown = isActive === undefined && role !== "leader";
+  const tone: Tone = isActive === false ? "bad" : role === "joining" ? "busy" : isUnknown ? "idle" : "good";
   return (
     <section class={`card ${role === "leader" ? "leader" : ""}`}>
       <div class="card-head">
         <h2>
           <ObjectLink to={{ kind: "Node", name }} />
         </h2>
-        <Status tone={isActive === false ? "bad" : role === "joining" ? "busy" : "good"}>
-          {isActive === false ? t.silent : t.roles[role]}
-        </Status>
+        <Status tone={tone}>{isActive === false ? t.silent : t.roles[role]}</Status>
       </div>
       <Facts
         facts={[
           [t.role, t.roles[role]],
           [t.address, address],
           [t.zone, zone],
-          [t.behind, behind],
+          // A new leader takes a silent member to lack all entries.
+          [t.behind, isActive ? behind : undefined],
           [t.lostWrites, lostEntries],
           ["ID", id],
         ]}
