@@ -81,7 +81,11 @@ export class NodeParts {
     this.#ingresses?.start(client, { config, proxy: api.proxy, node: api.kubelet });
     if (runtime !== undefined) report.onPart("runtime", runtime);
     for (const line of services) report.onPart(...line);
-    for (const part of config.isApiOnly ? [] : config.disabled) report.onPart(part, "left out");
+    for (const part of config.isApiOnly ? [] : config.disabled) {
+      // The API port of a worker passes TLS on, so it cannot tell pages from other requests.
+      const isForwarded = part === "web" && setup.role === "worker";
+      report.onPart(part, isForwarded ? "still forwarded; disable it on the servers" : "left out");
+    }
   }
 
   /** For port 10250. */
