@@ -18,6 +18,7 @@ import type { LeaderKey } from "../store/mvcc/index.ts";
 import { moveReplacementsOn } from "./certificates/replacement-task.ts";
 import { reportCertificateWarnings } from "./certificates/warning-events.ts";
 import { hostCertificateIssuer } from "./certificates/host-certificates.ts";
+import { localAddress } from "./config/addresses.ts";
 import { clusterPorts, portUser } from "./config/cluster-ports.ts";
 import type { NodeConfig, Part } from "./config/config.ts";
 import { component, controllerUser, localClient, nodeState } from "./identities.ts";
@@ -178,7 +179,7 @@ function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } 
 
 const ingressOptions = ({ world, config }: LeaderContext) => ({
   ingress: { userOfPort: (port: number) => portUser(config, port) },
-  hostCertificates: hostCertificateIssuer(world, config),
+  hostCertificates: hostCertificateIssuer(world, { ...config, name: config.nodeName, address: localAddress(config) }),
 });
 
 function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {

@@ -11,7 +11,13 @@ const authorityDays = 3_650;
 const certificateDays = 365;
 const requestMsMax = 30_000;
 
-export function hostCertificateIssuer({ clock }: Pick<World, "clock">, ports: IngressPorts): HostCertificateIssuer {
+export interface OwnNode extends IngressPorts {
+  readonly name: string;
+  /** For clients on this machine. With a loopback address as `--bind`, the ports are not open at the InternalIP. */
+  readonly address: string;
+}
+
+export function hostCertificateIssuer({ clock }: Pick<World, "clock">, own: OwnNode): HostCertificateIssuer {
   const accountOf = (text: string): AccountKey => JSON.parse(text) as AccountKey;
   return {
     async createAuthority() {
@@ -38,7 +44,7 @@ export function hostCertificateIssuer({ clock }: Pick<World, "clock">, ports: In
     },
     createAccount: async () => JSON.stringify(await createAccountKey()),
     thumbprint: (account) => thumbprintOf(accountOf(account)),
-    isAnswered: (address, question) => isAnswered(ports, address, question),
+    isAnswered: ({ name, address }, question) => isAnswered(own, name === own.name ? own.address : address, question),
     async order({ email, server: directory }, account, hosts, challenge) {
       const send = (request: Request) => fetch(request, { signal: AbortSignal.timeout(requestMsMax) });
       const client = new AcmeClient({ directory, email, accountKey: accountOf(account), send, clock });

@@ -18,9 +18,13 @@ async function start(order: HostCertificateIssuer["order"]) {
   const world = createSystemWorld({ level: "error" });
   /** `<type> <address>` of each question to a node. */
   const asked: string[] = [];
-  const isAnswered: HostCertificateIssuer["isAnswered"] = async (address, { type }) =>
+  const isAnswered: HostCertificateIssuer["isAnswered"] = async ({ address }, { type }) =>
     !!asked.push(`${type} ${address}`);
-  const hostCertificates = { ...hostCertificateIssuer(world, { httpPort: 0, httpsPort: 0 }), order, isAnswered };
+  const hostCertificates = {
+    ...hostCertificateIssuer(world, { name: "n1", address: "", httpPort: 0, httpsPort: 0 }),
+    order,
+    isAnswered,
+  };
   const controllerOptions = { hostCertificates, ingress: { userOfPort: () => undefined } };
   const cluster = await startCluster({ world, controllers: true, controllerOptions });
   const classes = cluster.informers.informer(resources.ingressClasses);

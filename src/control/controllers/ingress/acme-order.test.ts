@@ -10,9 +10,10 @@ test.each([
   const world = createFakeWorld();
   const startMs = world.clock.monotonicMs();
   const elapsedMs = () => world.clock.monotonicMs() - startMs;
-  const issuer = { isAnswered: async (address: string) => elapsedMs() >= answersFromMs[address]! };
+  const issuer = { isAnswered: async ({ name }: { readonly name: string }) => elapsedMs() >= answersFromMs[name]! };
+  const nodes = ["a", "b"].map((name) => ({ name, address: "10.0.0.1" }));
   const question = { type: "http-01", host: "a.test", token: "t", thumbprint: "p" } as const;
-  const endedMs = untilAnswered(world, { issuer, addresses: ["a", "b"] }, question).then(elapsedMs);
+  const endedMs = untilAnswered(world, { issuer, nodes }, question).then(elapsedMs);
   await world.advance(0);
   await world.advance(20_000);
   expect(await endedMs).toBe(expectedMs);

@@ -8,6 +8,7 @@ import { keepSecret } from "./certificate-secrets.ts";
 import {
   type AcmeSettings,
   annotations,
+  type AskedNode,
   type ChallengeQuestion,
   type HostCertificateIssuer,
   type IssuedCertificate,
@@ -23,8 +24,8 @@ export interface Order {
   readonly acme: AcmeSettings;
   readonly hosts: readonly string[];
   readonly challenge: Challenge["type"];
-  /** Of the nodes that the ACME server may ask. */
-  readonly addresses: readonly string[];
+  /** Those that the ACME server may ask. */
+  readonly nodes: readonly AskedNode[];
 }
 
 /** Rejects with what the ACME server says. Orders must not overlap. */
@@ -68,18 +69,18 @@ export async function orderCertificate(
  */
 export async function untilAnswered(
   { clock, log }: Pick<World, "clock" | "log">,
-  { issuer, addresses }: { readonly issuer: Pick<HostCertificateIssuer, "isAnswered"> } & Pick<Order, "addresses">,
+  { issuer, nodes }: { readonly issuer: Pick<HostCertificateIssuer, "isAnswered"> } & Pick<Order, "nodes">,
   question: ChallengeQuestion,
 ): Promise<void> {
   const endMs = clock.monotonicMs() + spreadMsMax;
-  let silent = addresses;
+  let silent = nodes;
   for (;;) {
-    const answers = await Promise.all(silent.map((address) => issuer.isAnswered(address, question)));
+    const answers = await Promise.all(silent.map((node) => issuer.isAnswered(node, question)));
     silent = silent.filter((_, index) => !answers[index]);
     if (silent.length === 0) return;
     if (clock.monotonicMs() >= endMs) break;
     await sleep(clock, askAgainMs);
   }
-  const { type, host } = question;
-  log.warn("some nodes do not answer an ACME challenge; the order goes on", { type, host, addresses: silent });
+  const [{ type, host }, names] = [question, silent.map(({ name }) => name)];
+  log.warn("some nodes do not answer an ACME challenge; the order goes on", { type, host, nodes: names });
 }

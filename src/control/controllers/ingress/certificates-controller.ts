@@ -6,6 +6,7 @@
 import { keyOf, type KubeObject, nodeAddressOf } from "../../../api/index.ts";
 import { createOwnWrites, type ReconcileResult, resourceReferences } from "../../../api/client/index.ts";
 import { keyOfOwner, ownClassName, type RouteCertificate } from "../../../api/routing/index.ts";
+import type { Node } from "../../../api/types/core.v1.ts";
 import { within } from "../../../lib/base/index.ts";
 import { catchUpMs, type ControllerContext, type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
 import { isEligible } from "../load-balancer/node-addresses.ts";
@@ -18,6 +19,7 @@ import {
   type AcmeSettings,
   acmeSettings,
   annotations,
+  type AskedNode,
   type HostCertificateIssuer,
   type IssuedCertificate,
   type Issuer,
@@ -154,13 +156,9 @@ class Certificates {
   #order(by: HostCertificateIssuer, acme: AcmeSettings, certificate: RouteCertificate): Promise<void> {
     const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
     const challenge = failures % 2 === 0 ? "http-01" : "tls-alpn-01";
-    // External addresses often cannot be reached from inside.
-    const nodes = [...this.#nodes.list()].filter(isEligible).slice(0, askedNodesMax);
-    const addresses = nodes.flatMap(
-      (node) => nodeAddressOf(node, "InternalIP", "IPv4") ?? nodeAddressOf(node, "InternalIP", "IPv6") ?? [],
-    );
+    const nodes = [...this.#nodes.list()].filter(isEligible).slice(0, askedNodesMax).flatMap(askedNode);
     const sign = () =>
-      orderCertificate(this.#context, { issuer: by, acme, hosts: certificate.hosts, challenge, addresses });
+      orderCertificate(this.#context, { issuer: by, acme, hosts: certificate.hosts, challenge, nodes });
     const signer = URL.parse(acme.server)?.host ?? acme.server;
     return this.#issue(certificate, { issuer: "acme", signer, remark: ` (${challenge})`, sign });
   }
@@ -211,6 +209,12 @@ class Certificates {
     }
     recorder.event(owner, { type: "Warning", reason: "InvalidCertificate", message: `Secret ${name}: ${problem}` });
   }
+}
+
+/** External addresses often cannot be reached from inside. */
+function askedNode(node: Node): readonly AskedNode[] {
+  const address = nodeAddressOf(node, "InternalIP", "IPv4") ?? nodeAddressOf(node, "InternalIP", "IPv6");
+  return address === undefined ? [] : [{ name: node.metadata.name!, address }];
 }
 
 interface Failure {

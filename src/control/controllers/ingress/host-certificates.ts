@@ -19,8 +19,8 @@ export interface HostCertificateIssuer {
   createAccount(): Promise<string>;
   /** What proves to an ACME server that a machine belongs to the account. Public. */
   thumbprint(account: string): Promise<string>;
-  /** Whether the node at this address would pass the validation now. Never rejects, and takes at most two seconds. */
-  isAnswered(address: string, question: ChallengeQuestion): Promise<boolean>;
+  /** Whether the node would pass the validation now. Never rejects, and takes at most two seconds. */
+  isAnswered(node: AskedNode, question: ChallengeQuestion): Promise<boolean>;
   /** Rejects with what the ACME server says. */
   order(
     acme: AcmeSettings,
@@ -28,6 +28,11 @@ export interface HostCertificateIssuer {
     hosts: readonly string[],
     challenge: Challenge,
   ): Promise<IssuedCertificate>;
+}
+
+export interface AskedNode {
+  readonly name: string;
+  readonly address: string;
 }
 
 /** What an ACME server asks a node, and the thumbprint that the answer must have. */
