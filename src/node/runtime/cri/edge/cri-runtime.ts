@@ -235,6 +235,8 @@ class CriRuntime implements Runtime {
 
   async stopSandbox(id: string): Promise<void> {
     if (!this.#state.sandboxes.has(id)) return;
+    for (const { status } of this.#state.containers.values())
+      if (status.sandboxId === id) this.#state.expectExit(status.id);
     await this.#changing(this.#connection.call(cri.stopSandbox, { id }).catch(ignoreNotFound));
     await this.#disconnect(id);
   }
@@ -305,6 +307,7 @@ class CriRuntime implements Runtime {
   async stopContainer(id: string, graceSeconds: number): Promise<void> {
     const container = this.#state.containers.get(id);
     if (container === undefined || container.status.state === "exited") return;
+    this.#state.expectExit(id);
     const hasWaited = graceSeconds > 0 && (await this.#sendOwnStopSignal(container, graceSeconds));
     const timeout = hasWaited ? 0 : Math.max(0, Math.ceil(graceSeconds));
     const options = { timeoutMs: Math.min(timeout * 1000 + defaultTimeoutMs, timerMsMax) };

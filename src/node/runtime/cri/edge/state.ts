@@ -2,7 +2,7 @@
  * A copy of the runtime's sandboxes and containers. It is renewed as a whole, one time after the other, so an old answer
  * never replaces a newer one. Events of the runtime only say when. Edge file.
  */
-import type { Cancel, World } from "../../../../lib/base/index.ts";
+import { type Cancel, sleep, type World } from "../../../../lib/base/index.ts";
 import { RuntimeError } from "../../types.ts";
 import { containerStates, cri, entriesOf, type PodSandbox, sandboxStates } from "../api.ts";
 import { type ContainerRecord, containerRecordOf, keys, type SandboxRecord, sandboxRecordOf } from "../records.ts";
@@ -24,6 +24,8 @@ const periodWithEventsMs = 5_000;
 /** A restart of the runtime does not disturb containers, so it must not make the node lose its pods. */
 const silenceMsMax = 30_000;
 const listTimeoutMs = 20_000;
+/** containerd learns of an exit and of its cause from two events, and may report `Error` before `OOMKilled`. */
+const lateReason = { waitMs: 1_000, periodMs: 50 };
 
 export class CriState {
   sandboxes: ReadonlyMap<string, SandboxRecord> = new Map();
@@ -32,6 +34,7 @@ export class CriState {
   problem: string | undefined;
   readonly #options: CriStateOptions;
   readonly #listeners = new Set<(sandboxId: string) => void>();
+  readonly #stopped = new Set<string>();
   #running: Promise<void> = Promise.resolve();
   #waiting: Promise<void> | undefined;
   #events: "none" | "followed" | "unsupported" = "none";
@@ -65,6 +68,11 @@ export class CriState {
 
   container(id: string): ContainerRecord {
     return this.containers.get(id) ?? notFound("container", id);
+  }
+
+  /** The container is about to be stopped, so its end by SIGKILL needs no other cause. */
+  expectExit(id: string): void {
+    this.#stopped.add(id);
   }
 
   /** Resolves when the copy has all that happened before the call. Calls at the same time share one list. */
@@ -122,6 +130,7 @@ export class CriState {
     ]);
     for (const id of this.sandboxes.keys()) if (!sandboxes.has(id)) await onGone(id);
     [this.sandboxes, this.containers] = [sandboxes, containers];
+    for (const id of this.#stopped) if (containers.get(id)?.status.state !== "running") this.#stopped.delete(id);
     this.#answeredMs = world.clock.monotonicMs();
     this.#setProblem(undefined);
     for (const id of changed) this.#notify(id);
@@ -152,8 +161,17 @@ export class CriState {
     const state = containerStates[listed.state];
     if (known?.status.state === state) return known;
     const request = { id, verbose: state !== "exited" };
-    const answer = await this.#options.connection.call(cri.containerStatus, request).catch(ignoreNotFound);
-    return answer?.status && containerRecordOf(sandboxId, answer.status, answer.info);
+    const { connection, world } = this.#options;
+    for (let waitedMs = 0; ; waitedMs += lateReason.periodMs) {
+      const answer = await connection.call(cri.containerStatus, request).catch(ignoreNotFound);
+      const record = answer?.status && containerRecordOf(sandboxId, answer.status, answer.info);
+      if (known === undefined || waitedMs >= lateReason.waitMs || !this.#isUnexplained(record)) return record;
+      await sleep(world.clock, lateReason.periodMs);
+    }
+  }
+
+  #isUnexplained(record: ContainerRecord | undefined): boolean {
+    return record?.status.exitCode === 137 && record.status.reason === "Error" && !this.#stopped.has(record.status.id);
   }
 
   #setProblem(problem: string | undefined): void {
