@@ -118,7 +118,7 @@ test.skipIf(!canRun)("configuration, volumes, names and user reach the container
     data: { "app.conf": "color=red\n", mode: "fast" },
   });
   const script = `
-    cat /config/app.conf; stat -L -c %a /config/app.conf; echo mode=$MODE; cat /scratch/from-init; id -u; id -G
+    cat /config/app.conf; stat -L -c %a /config/app.conf; echo mode=$MODE; cat /config/inside/*/*/*/from-init; id -u; id -G
     grep -c tmpfs /proc/mounts > /dev/null && mount | grep -c ' /memory type tmpfs'
     cat /etc/hosts | tail -n 1; hostname; cat /single; stat -c '%g %a' /scratch; echo bye > /dev/termination-log`;
   await create("config", {
@@ -146,6 +146,7 @@ test.skipIf(!canRun)("configuration, volumes, names and user reach the container
           { name: "scratch", mountPath: "/scratch" },
           { name: "memory", mountPath: "/memory" },
           { name: "shared", mountPath: "/shared" },
+          { name: "scratch", mountPath: "/config/inside/a/read-only/volume/" },
         ],
       }),
     ],

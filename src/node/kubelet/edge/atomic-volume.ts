@@ -4,6 +4,7 @@
  *   volume/..2026_01_01_00_00_00.x1y2   the files
  *   volume/..data -> ..2026_01_01_…     swapped by rename
  *   volume/key    -> ..data/key
+ *   volume/other/                       mount point of another volume, which would lose its mount if it were removed
  */
 import {
   chmod,
@@ -48,17 +49,15 @@ export async function writeAtomicVolume(
   await rename(temporary, join(directory, dataLink));
 
   const visible = new Set(wanted.map(({ path }) => path.split("/")[0]!));
-  for (const name of visible) {
-    const link = join(directory, name);
-    const target = join(dataLink, name);
-    if ((await readlink(link).catch(() => undefined)) === target) continue;
-    await rm(link, { recursive: true, force: true });
-    await symlink(target, link);
+  const entries = await readdir(directory, { withFileTypes: true });
+  for (const name of visible.difference(new Set(entries.map((entry) => entry.name)))) {
+    await symlink(join(dataLink, name), join(directory, name));
   }
-  for (const name of await readdir(directory)) {
+  for (const entry of entries) {
+    const { name } = entry;
     const isOldData = name.startsWith("..") && name !== dataLink && join(directory, name) !== fresh;
     if (isOldData) await rm(join(directory, name), { recursive: true, force: true });
-    else if (!name.startsWith("..") && !visible.has(name)) await unlink(join(directory, name));
+    else if (entry.isSymbolicLink() && name !== dataLink && !visible.has(name)) await unlink(join(directory, name));
   }
 }
 

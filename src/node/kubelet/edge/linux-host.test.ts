@@ -80,6 +80,14 @@ describe("volumes that are written atomically", () => {
     expect(readFileSync(join(volume, "a/b"), "utf8")).toBe("1");
   });
 
+  test("keep the mount points of other volumes", async () => {
+    const volume = join(directory, "nested");
+    await host.writeVolume(volume, [file("a", "1")], {});
+    await host.resolveBelow(volume, "inner");
+    await host.writeVolume(volume, [file("b", "2")], {});
+    expect(visible(volume)).toEqual({ b: "2", inner: "directory" });
+  });
+
   test("refuse paths outside the volume", async () => {
     for (const path of ["../x", "/x", "a/../../x", "..data", ""]) {
       await expect(host.writeVolume(join(directory, "bad"), [file(path, "x")], {})).rejects.toThrow("invalid path");

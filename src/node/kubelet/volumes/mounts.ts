@@ -1,4 +1,5 @@
 /** The volume mounts of a container: paths on the host, with subPath resolved. */
+import { join, resolve } from "node:path/posix";
 import type { Container, Pod, Volume, VolumeMount } from "../../../api/types/core.v1.ts";
 import { errorMessage } from "../../../lib/base/index.ts";
 import type { ImageMount, Mount, RuntimeVersion } from "../../runtime/index.ts";
@@ -38,6 +39,10 @@ export async function mountsOf(input: MountsInput): Promise<Mount[]> {
     if (mount.mountPropagation === "Bidirectional") await host.storage.shareMounts(root);
     const isReadOnly = ready?.readOnly === true || volume.persistentVolumeClaim?.readOnly === true;
     const subPath = subPathOf(mount, env);
+    if (isContentVolume(volume)) {
+      // The volume is mounted read-only, so the runtime cannot create mount points in it.
+      for (const path of nestedPaths(container, mount)) await resolveSubPath(host, root, join(subPath, path));
+    }
     mounts.push({
       hostPath: subPath ? await resolveSubPath(host, root, subPath) : root,
       ...(subPath ? { isResolved: true } : {}),
@@ -56,8 +61,15 @@ export function imageMountOf({ mount, source }: ImageVolumeMount, env: readonly 
   return { image: source.reference!, subPath, containerPath: containerPathOf(mount) };
 }
 
-const containerPathOf = ({ mountPath }: VolumeMount): string =>
-  mountPath.startsWith("/") ? mountPath : `/${mountPath}`;
+const containerPathOf = ({ mountPath }: VolumeMount): string => resolve("/", mountPath);
+
+/** The container's other mounts below `outer`, relative to it. */
+function nestedPaths({ volumeMounts = [] }: Container, outer: VolumeMount): readonly string[] {
+  const prefix = `${containerPathOf(outer)}/`;
+  return volumeMounts
+    .map(containerPathOf)
+    .flatMap((path) => (path.startsWith(prefix) ? [path.slice(prefix.length)] : []));
+}
 
 function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly EnvironmentVariable[]): string {
   if (!subPathExpr) return subPath;
