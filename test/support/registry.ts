@@ -27,11 +27,15 @@ export function scratch(): string {
   return path;
 }
 
-/** What a shell script makes in an empty directory, as tar. */
-export function tarOf(script: string, format = "pax"): Bytes {
+/** What a shell script makes in an empty directory, as tar. `members`: the last arguments of tar. */
+export function tarOf(script: string, format = "pax", members = "."): Bytes {
   const root = scratch();
   const flags = `--numeric-owner ${format === "pax" ? "--xattrs --xattrs-include='*'" : ""}`;
-  const made = Bun.spawnSync(["sh", "-ec", `cd ${root}; ${script}; tar ${flags} --format=${format} -cf ${root}.tar .`]);
+  const made = Bun.spawnSync([
+    "sh",
+    "-ec",
+    `cd ${root}; ${script}; tar ${flags} --format=${format} -cf ${root}.tar ${members}`,
+  ]);
   if (!made.success) throw new Error(made.stderr.toString());
   return new Uint8Array(readFileSync(`${root}.tar`));
 }
@@ -39,20 +43,17 @@ export function tarOf(script: string, format = "pax"): Bytes {
 export function buildImage(
   tars: readonly Bytes[],
   compress: (tar: Bytes) => Bytes = (tar) => Bun.gzipSync(tar),
+  run: object = {
+    ...{ Entrypoint: ["/bin/app"], Cmd: ["serve"], Env: ["A=b"] },
+    ...{ WorkingDir: "/srv", User: "app", StopSignal: "SIGINT" },
+    ExposedPorts: { "9000/tcp": {}, "53/udp": {}, "80": {}, "99999/tcp": {} },
+  },
 ): BuiltImage {
   const layers = tars.map((tar) => ({ tar, compressed: compress(tar) }));
   const config = JSON.stringify({
     architecture: process.arch === "x64" ? "amd64" : "arm64",
     os: "linux",
-    config: {
-      Entrypoint: ["/bin/app"],
-      Cmd: ["serve"],
-      Env: ["A=b"],
-      WorkingDir: "/srv",
-      User: "app",
-      StopSignal: "SIGINT",
-      ExposedPorts: { "9000/tcp": {}, "53/udp": {}, "80": {}, "99999/tcp": {} },
-    },
+    config: run,
     rootfs: { type: "layers", diff_ids: tars.map(sha256) },
   });
   return { config, layers };

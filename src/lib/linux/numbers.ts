@@ -52,6 +52,7 @@ const x64 = {
   fchownat: 260,
   newfstatat: 262,
   symlinkat: 266,
+  fchmodat: 268,
   faccessat: 269,
   ppoll: 271,
   unshare: 272,
@@ -81,6 +82,7 @@ const x64 = {
   close_range: 436,
   openat2: 437,
   pidfd_getfd: 438,
+  faccessat2: 439,
   mount_setattr: 442,
   quotactl_fd: 443,
 } as const;
@@ -140,6 +142,7 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   newfstatat: 79,
   symlinkat: 36,
   faccessat: 48,
+  fchmodat: 53,
   ppoll: 73,
   unshare: 97,
   timerfd_create: 85,
@@ -168,6 +171,7 @@ const arm64: Readonly<Record<SystemCall, number>> = {
   close_range: 436,
   openat2: 437,
   pidfd_getfd: 438,
+  faccessat2: 439,
   mount_setattr: 442,
   quotactl_fd: 443,
 };
@@ -248,6 +252,7 @@ export const TIOCGPTPEER = 0x5441;
 export const PR = {
   SET_PDEATHSIG: 1,
   SET_DUMPABLE: 4,
+  SET_KEEPCAPS: 8,
   SET_NAME: 15,
   CAPBSET_DROP: 24,
   SET_CHILD_SUBREAPER: 36,
@@ -260,6 +265,7 @@ export const KEYCTL_JOIN_SESSION_KEYRING = 1;
 export const SECCOMP_SET_MODE_FILTER = 1;
 export const CLOSE_RANGE_CLOEXEC = 4;
 export const X_OK = 1;
+export const AT_EACCESS = 0x200;
 export const RLIMIT_CORE = 4;
 export const RLIMIT_NOFILE = 7;
 export const SIG_SETMASK = 2;

@@ -78,25 +78,19 @@ export interface CapabilityRequest {
 
 /**
  * `ALL` first, then the named ones; with both `add: [X]` and `drop: [ALL]` X stays, with X in both lists it goes.
- * Throws on a name that Linux does not have.
+ * Names that Linux does not have are left out, as runc does.
  */
 export function resolveCapabilities(request: CapabilityRequest): readonly Capability[] {
   if (request.privileged) return names;
   const add = request.add.map(normalise);
   const drop = request.drop.map(normalise);
-  const set = new Set<Capability>(add.includes("ALL") ? names : drop.includes("ALL") ? [] : defaults);
-  for (const name of add) if (name !== "ALL") set.add(name);
-  for (const name of drop) if (name !== "ALL") set.delete(name);
+  const set = new Set<string>(drop.includes("ALL") ? [] : add.includes("ALL") ? names : defaults);
+  for (const name of add) set.add(name);
+  for (const name of drop) set.delete(name);
   return names.filter((name) => set.has(name));
 }
 
-function normalise(name: string): Capability | "ALL" {
-  const upper = name.toUpperCase().replace(/^CAP_/, "");
-  if (upper === "ALL") return upper;
-  const known = names.find((candidate) => candidate === upper);
-  if (!known) throw new RangeError(`unknown capability "CAP_${upper}"`);
-  return known;
-}
+const normalise = (name: string): string => name.toUpperCase().replace(/^CAP_/, "");
 
 /** The header and data structures of capset(2): effective = permitted = the set, inheritable empty. */
 export function encodeCapabilities(capabilities: readonly Capability[]): {

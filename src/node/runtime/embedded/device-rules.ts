@@ -2,7 +2,7 @@
  * Which devices the processes of a container may open, as rules of its control group. Version 1 takes them as text,
  * version 2 as a BPF program (Documentation/admin-guide/cgroup-v2.rst, "Device controller"). Pure.
  */
-import { S_IFBLK, S_IFMT } from "../../../lib/linux/index.ts";
+import { S_IFBLK, S_IFCHR, S_IFMT } from "../../../lib/linux/index.ts";
 import type { DeviceNode } from "./plan.ts";
 
 export interface DeviceRule {
@@ -19,12 +19,14 @@ const everyNode: readonly DeviceRule[] = [
   { type: "c", access: "m" },
   { type: "b", access: "m" },
 ];
-/** Terminals: /dev/console, /dev/ptmx, and /dev/pts. */
+/** Terminals: /dev/ptmx, and /dev/pts, to which /dev/console of a container belongs. */
 const terminals: readonly DeviceRule[] = [
-  { type: "c", major: 5, minor: 1, access: "rwm" },
   { type: "c", major: 5, minor: 2, access: "rwm" },
   { type: "c", major: 136, access: "rwm" },
 ];
+
+/** VPN clients make this node themselves, or mount that of the host. It is useless without NET_ADMIN. */
+export const tunDevice: DeviceNode = { path: "/dev/net/tun", mode: S_IFCHR | 0o666, device: (10 << 8) | 200 };
 
 export function deviceRules(devices: readonly DeviceNode[]): readonly DeviceRule[] {
   return [...everyNode, ...terminals, ...devices.map(ruleOf)];

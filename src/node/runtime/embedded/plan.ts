@@ -5,9 +5,10 @@
  * inside, so that no symbolic link of an image can point a mount at the host → give up privileges → execve.
  * Sources of bind mounts were opened by the shim before (`mounts[].fd`), since the host is no longer visible then.
  */
-import { capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
+import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
 import type { Architecture } from "../../../lib/linux/index.ts";
 import {
+  AT_EACCESS,
   AT_FDCWD,
   CLONE,
   KEYCTL_JOIN_SESSION_KEYRING,
@@ -27,7 +28,7 @@ import {
 import { buildSeccompFilter } from "./seccomp.ts";
 import type { ContainerHook, ContainerSecurity } from "../types.ts";
 import type { CgroupLayout } from "./edge/cgroup.ts";
-import type { ProcessSpec, ResolvedImageMount } from "./records.ts";
+import type { ProcessSpec, ResolvedImageMount, RootChanges } from "./records.ts";
 import {
   type Argument,
   closeAllBut,
@@ -45,6 +46,7 @@ import {
   type Step,
   step,
   stringList,
+  tryDirectory,
   waitAt,
 } from "./steps.ts";
 import { enterUsers, type UserNamespace } from "./user-namespace.ts";
@@ -93,6 +95,12 @@ export interface ContainerPlan extends ProcessPlan {
   readonly mounts: readonly BindMount[];
   /** Absent: none. */
   readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
+  /** Absent: none. */
+  readonly rootChanges?: RootChanges | undefined;
+  /** Where the links of the image lead the working directory. Absent: it has none on its way. */
+  readonly workingDirectoryTarget?: string;
+  /** The container may use device nodes that it makes in /dev, as far as its control group allows. */
+  readonly mayMakeDevices?: boolean;
   /** Detached devpts instance and shared /dev/shm. */
   readonly devptsFd: number;
   readonly shmFd: number;
@@ -146,7 +154,7 @@ export function planContainer(plan: ContainerPlan): readonly Step[] {
     ...mountFileSystems(plan),
     ...makeDevices(plan),
     ...mounts.toSorted((a, b) => depth(a.containerPath) - depth(b.containerPath)).flatMap(attachBind),
-    ...makeWorkingDirectory(plan.process.workingDirectory),
+    ...tryDirectory(plan.workingDirectoryTarget ?? plan.process.workingDirectory),
     ...(plan.gate ? waitForHooks(plan.gate) : []),
     ...protectPaths(plan),
     ...becomeUser(plan, !plan.security.privileged),
@@ -208,8 +216,9 @@ function joinGroups(plan: ProcessPlan): Step[] {
     score,
     // Lowering it below what the parent has needs a privilege that a nested host may lack.
     step("write", "set oom_score_adj", [{ resultOf: score }, scoreText, scoreText.length], ["EACCES", "EPERM"]),
-    ...limit(RLIMIT_NOFILE, plan.filesMax),
-    ...limit(RLIMIT_CORE, 0),
+    ...limit(RLIMIT_NOFILE, plan.filesMax, plan.filesMax),
+    // No core files, unless the container asks for them with `ulimit -c`.
+    ...limit(RLIMIT_CORE, 0, -1),
   ];
 }
 
@@ -224,9 +233,9 @@ function enterSession(plan: ProcessPlan): Step[] {
   ];
 }
 
-function limit(resource: number, value: number): Step[] {
+function limit(resource: number, soft: number, hard: number): Step[] {
   // Raising a hard limit needs a privilege that a nested host may lack. Then the existing limit stays.
-  return [step("prlimit64", "set resource limit", [0, resource, { words: [value, value] }, 0], ["EPERM"])];
+  return [step("prlimit64", "set resource limit", [0, resource, { words: [soft, hard] }, 0], ["EPERM"])];
 }
 
 /**
@@ -263,6 +272,7 @@ function changeRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
     ...onHost,
     step("chdir", `chdir ${plan.rootDirectory}`, [plan.rootDirectory]),
     ...pivot,
+    ...changeImage(plan),
     ...mountAt("/proc", "proc", restricted),
     ...mountAt("/sys", "sysfs", restricted | readOnlyUnlessPrivileged(plan)),
   ];
@@ -293,6 +303,7 @@ function changeUsersAndRoot(plan: ContainerPlan, users: ContainerUsers, onHost: 
     moveMount({ resultOf: root }, "/proc", "mount root file system"),
     step("chdir", "chdir to the root file system", ["/proc"]),
     ...pivot,
+    ...changeImage(plan),
     ...directory("/proc"),
     moveMount({ resultOf: proc.mount }, "/proc", "mount proc on /proc"),
     ...directory("/sys"),
@@ -306,6 +317,23 @@ const pivot: readonly Step[] = [
   step("umount2", "unmount the host", [".", MNT_DETACH]),
   step("chdir", "chdir /", ["/"]),
 ];
+
+/** Runs while the image is the only mount, so that its paths cannot reach into another one. */
+function changeImage({ rootChanges, security }: ContainerPlan): Step[] {
+  const { directories = [], volumes = [] } = rootChanges ?? {};
+  return [
+    ...directories.flatMap(({ path, mode, uid, gid }) => [
+      // EINVAL: the owner is not among the users of the container.
+      step("fchownat", `set the owner of ${path}`, [AT_FDCWD, path, uid, gid, 0], ["EINVAL"]),
+      step("fchmodat", `set the mode of ${path}`, [AT_FDCWD, path, mode]),
+    ]),
+    ...volumes.flatMap(tryDirectory),
+    // A mount of its own stays writable when the root becomes read-only.
+    ...(security.readOnlyRootFilesystem ? volumes : []).map((path) =>
+      step("mount", `mount volume ${path} of the image`, [path, path, 0, MS.BIND, 0], ["ENOENT", "ENOTDIR"]),
+    ),
+  ];
+}
 
 function mountRoot(plan: ContainerPlan, ...before: readonly Step[]): Step[] {
   const overlay = overlayOptions(
@@ -400,7 +428,7 @@ function makeDevices(plan: ContainerPlan): Step[] {
     ]),
     step("umask", "umask", [0o022]),
     ...given.flatMap(({ path }, index) => (path === devices[index]!.path ? [] : bindFile(devices[index]!.path, path))),
-    ...(plan.security.privileged ? [] : confineDevices(devices)),
+    ...(plan.security.privileged || plan.mayMakeDevices ? [] : confineDevices(devices)),
     ...deviceLinks.map(([target, path]) => step("symlinkat", `create ${path}`, [target, AT_FDCWD, path])),
     ...(plan.terminal
       ? [
@@ -452,14 +480,6 @@ function createFile(path: string, what: string): Step {
   );
 }
 
-function makeWorkingDirectory(path: string): Step[] {
-  // The directory may exist on a read-only mount. A missing one makes chdir fail later.
-  return [...parents(path), ...(path === "/" ? [] : [makeDirectory(path)])].map((made) => ({
-    ...made,
-    tolerate: ["EEXIST", "EROFS", "ENOTDIR", "EACCES", "EPERM", "ENOENT"],
-  }));
-}
-
 function protectPaths(plan: ContainerPlan): Step[] {
   const { security } = plan;
   const steps: Step[] = [];
@@ -507,19 +527,25 @@ function becomeUser(plan: ProcessPlan, dropBounding: boolean): Step[] {
     }
   }
   const groups = new Uint8Array(Uint32Array.from(user.groups).buffer);
-  const capabilities = encodeCapabilities(process.capabilities);
+  const { capabilities, workingDirectory } = process;
   steps.push(
+    // execve takes the capabilities from other users than root. With no_new_privs, a file can grant only those held up to then.
+    step("prctl", "keep capabilities", [PR.SET_KEEPCAPS, 1, 0, 0, 0]),
     step("setgroups", "set supplementary groups", [user.groups.length, groups]),
     step("setresgid", `set group ${user.gid}`, [user.gid, user.gid, user.gid]),
     step("setresuid", `set user ${user.uid}`, [user.uid, user.uid, user.uid]),
-  );
-  // Leaving uid 0 has emptied the sets already; root's are cut to what was granted.
-  if (user.uid === 0) steps.push(step("capset", "set capabilities", [capabilities.header, capabilities.data]));
-  steps.push(step("prctl", "clear ambient capabilities", [PR.CAP_AMBIENT, PR.CAP_AMBIENT_CLEAR_ALL, 0, 0, 0]));
-  steps.push(
-    step("chdir", `chdir to cwd ("${process.workingDirectory}") set in config failed`, [process.workingDirectory]),
+    // As with runc, the user needs no permission for the working directory, which is often /root.
+    setCapabilities([...capabilities, "DAC_OVERRIDE"]),
+    step("chdir", `chdir to cwd ("${workingDirectory}") set in config failed`, [workingDirectory]),
+    setCapabilities(capabilities),
+    step("prctl", "clear ambient capabilities", [PR.CAP_AMBIENT, PR.CAP_AMBIENT_CLEAR_ALL, 0, 0, 0]),
   );
   return steps;
+}
+
+function setCapabilities(capabilities: readonly Capability[]): Step {
+  const { header, data } = encodeCapabilities(capabilities);
+  return step("capset", "set capabilities", [header, data]);
 }
 
 /**
@@ -535,14 +561,20 @@ function execute(process: ProcessSpec): Step[] {
   if (command.includes("/")) {
     return [
       step("newfstatat", `exec: "${command}": stat ${command}`, [AT_FDCWD, command, new Uint8Array(256), 0]),
-      step("faccessat", `exec: "${command}"`, [AT_FDCWD, command, X_OK]),
+      step("faccessat2", `exec: "${command}"`, [AT_FDCWD, command, X_OK, AT_EACCESS]),
       step("execve", `exec ${command}`, [command, argv, env]),
     ];
   }
   return searchPath(process.env).flatMap((candidate) => {
     const path = `${candidate}/${command}`;
     return [
-      step("faccessat", `exec: "${path}"`, [AT_FDCWD, path, X_OK], ["ENOENT", "ENOTDIR", "EACCES", "ELOOP"], 1),
+      step(
+        "faccessat2",
+        `exec: "${path}"`,
+        [AT_FDCWD, path, X_OK, AT_EACCESS],
+        ["ENOENT", "ENOTDIR", "EACCES", "ELOOP"],
+        1,
+      ),
       // EACCES: a directory of that name.
       step("execve", `exec ${path}`, [path, argv, env], ["EACCES"]),
     ];

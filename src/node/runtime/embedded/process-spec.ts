@@ -14,6 +14,8 @@ export interface ImageProcessConfig {
   readonly workingDirectory: string;
   readonly user: string;
   readonly stopSignal: string;
+  /** Paths of `VOLUME`. Absent: none. */
+  readonly volumes?: readonly string[];
 }
 
 export interface ProcessContext {

@@ -35,8 +35,24 @@ export interface ContainerRecord {
   readonly layers: readonly string[];
   /** Absent: none. */
   readonly imageMounts?: readonly ResolvedImageMount[];
+  /** Absent: none. */
+  readonly rootChanges?: RootChanges;
   readonly process: ProcessSpec;
   readonly stopSignal: number;
+}
+
+/** What the root file system needs besides the layers of the image. Paths are absolute and free of symbolic links. */
+export interface RootChanges {
+  readonly directories: readonly DirectoryAttributes[];
+  /** Directories that exist and can be written, also in a read-only root. */
+  readonly volumes: readonly string[];
+}
+
+export interface DirectoryAttributes {
+  readonly path: string;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
 }
 
 export interface ResolvedImageMount {

@@ -114,7 +114,8 @@ describe("capabilities", () => {
     expect(resolve(["ALL"], ["SYS_ADMIN"])).toEqual(capabilityNames.filter((name) => name !== "SYS_ADMIN"));
     expect(resolve(["CHOWN"], ["CHOWN"])).not.toContain("CHOWN");
     expect(resolveCapabilities({ privileged: true, add: [], drop: ["ALL"] })).toEqual(capabilityNames);
-    expect(() => resolve(["NOSUCH"], [])).toThrow('unknown capability "CAP_NOSUCH"');
+    expect(resolve(["NOSUCH", "KILL"], ["ALL", "OTHER"])).toEqual(["KILL"]);
+    expect(resolve(["ALL"], ["ALL"])).toEqual([]);
   });
 
   test("the mask of /proc/<pid>/status", () => {

@@ -75,6 +75,12 @@ export function directory(path: string): Step[] {
   return path === "/" ? [] : [...parents(path), makeDirectory(path)];
 }
 
+/** The directory may exist on a read-only mount. A missing one makes its use fail later. */
+export function tryDirectory(path: string): Step[] {
+  const tolerate = ["EEXIST", "EROFS", "ENOTDIR", "EACCES", "EPERM", "ENOENT"] as const;
+  return directory(path).map((made) => ({ ...made, tolerate }));
+}
+
 export function parents(path: string): Step[] {
   const parts = path.split("/").filter(Boolean).slice(0, -1);
   return parts.map((_, index) => makeDirectory(`/${parts.slice(0, index + 1).join("/")}`));

@@ -109,6 +109,7 @@ export function parseImageConfig(text: string): ImageConfig {
       workingDirectory: textOf(config["WorkingDir"]),
       user: textOf(config["User"]),
       stopSignal: textOf(config["StopSignal"]),
+      ...(config["Volumes"] ? { volumes: Object.keys(config["Volumes"]) } : {}),
     },
   };
 }

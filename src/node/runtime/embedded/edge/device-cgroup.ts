@@ -19,16 +19,22 @@ const BPF_F_ALLOW_MULTI = 2;
  */
 const tolerated: ReadonlySet<string | undefined> = new Set(["EPERM", "ENOENT", "ENOSYS", "EINVAL"]);
 
-export function confineDevices(layout: CgroupLayout, path: string, devices: readonly DeviceNode[]): void {
+/** Returns whether the rules are in force. */
+export function confineDevices(layout: CgroupLayout, path: string, devices: readonly DeviceNode[]): boolean {
   const rules = deviceRules(devices);
   try {
-    if (layout.version === 2) return attachProgram(join(layout.mounts["unified"]!, path), buildDeviceProgram(rules));
+    if (layout.version === 2) {
+      attachProgram(join(layout.mounts["unified"]!, path), buildDeviceProgram(rules));
+      return true;
+    }
     const mountPoint = layout.mounts["devices"];
-    if (mountPoint === undefined) return;
+    if (mountPoint === undefined) return false;
     writeFileSync(join(mountPoint, path, "devices.deny"), "a");
     for (const rule of rules) writeFileSync(join(mountPoint, path, "devices.allow"), formatRule(rule));
+    return true;
   } catch (error) {
     if (!tolerated.has((error as NodeJS.ErrnoException).code)) throw error;
+    return false;
   }
 }
 

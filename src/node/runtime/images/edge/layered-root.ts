@@ -2,6 +2,7 @@
 import { lstatSync, readlinkSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import { getExtendedAttribute } from "../../../../lib/linux/edge/index.ts";
+import type { DirectoryAttributes } from "../../embedded/records.ts";
 
 /** As many as the kernel follows in one path. */
 const linksMax = 40;
@@ -53,6 +54,37 @@ export class LayeredRoot {
     }
     return `/${done.join("/")}`;
   }
+}
+
+const inheritedMax = 200;
+
+/**
+ * A layer with `tmp/file` but without an entry for `tmp` leaves that directory as it was. Layers are unpacked on their own,
+ * so there it belongs to root and has the mode 755, which overlayfs would show. Returns the directories that differ.
+ * `layers`: topmost first.
+ */
+export function inheritedDirectories(
+  layers: readonly { readonly path: string; readonly implied: readonly string[] }[],
+): readonly DirectoryAttributes[] {
+  const paths = [...new Set(layers.slice(0, -1).flatMap(({ implied }) => implied))];
+  return paths
+    .sort((a, b) => a.length - b.length)
+    .slice(0, inheritedMax)
+    .flatMap((path) => {
+      let isCovered = false;
+      for (const layer of layers) {
+        const found = findInLayer(layer.path, path.split("/").filter(Boolean));
+        if (found === "absent") continue;
+        if (found === "hidden" || !found.stats.isDirectory()) break;
+        const { uid, gid } = found.stats;
+        const mode = found.stats.mode & 0o7777;
+        if (!layer.implied.includes(path)) {
+          return isCovered && (mode !== 0o755 || uid !== 0 || gid !== 0) ? [{ path, mode, uid, gid }] : [];
+        }
+        isCovered = true;
+      }
+      return [];
+    });
 }
 
 /** `hidden`: the layer hides the file in the layers below, by a whiteout, an opaque directory or another file. */

@@ -59,7 +59,9 @@ export class Layers {
     if (failed) throw failed.reason;
     const sizeBytes = layers.reduce((sum, { bytes }) => sum + bytes, 0);
     const id = manifest.config.digest;
-    this.#store.putImage({ ...image.record, id, layers: layers.map(({ number }) => number), sizeBytes, ...config });
+    const numbers = layers.map(({ number }) => number);
+    const directories = this.#store.inheritedDirectories(numbers);
+    this.#store.putImage({ ...image.record, id, layers: numbers, sizeBytes, ...config, directories });
     return id;
   }
 
@@ -82,10 +84,10 @@ export class Layers {
   async extract(source: LayerSource, signal?: AbortSignal): Promise<PinnedLayer> {
     const directory = this.#store.temporary();
     try {
-      const { digest, diffId, bytes } = await this.#unpacker.unpack(source, directory, signal);
+      const { digest, diffId, bytes, impliedDirectories } = await this.#unpacker.unpack(source, directory, signal);
       if (source.digest !== undefined && digest !== source.digest) throw digestMismatch(source.digest, digest);
       if (source.diffId !== undefined && diffId !== source.diffId) throw digestMismatch(source.diffId, diffId);
-      this.#store.addLayer(directory, { diffId, bytes });
+      this.#store.addLayer(directory, { diffId, bytes, impliedDirectories });
       return this.#pin(diffId);
     } catch (error) {
       this.#store.discard(directory);

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import type { World } from "../../../../lib/base/index.ts";
 import type { ImageProcessConfig } from "../../embedded/process-spec.ts";
+import type { DirectoryAttributes } from "../../embedded/records.ts";
 import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../../types.ts";
 import {
   choosePlatform,
@@ -42,6 +43,7 @@ export interface FoundImage {
   readonly repoDigests: readonly string[];
   readonly layers: readonly number[];
   readonly process: ImageProcessConfig;
+  readonly directories?: readonly DirectoryAttributes[];
 }
 
 const selfReference = `${localRegistry}/agent:latest`;

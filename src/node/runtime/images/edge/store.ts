@@ -26,7 +26,8 @@ import { join } from "node:path";
 import { formats, refuseNewerFormat, type World } from "../../../../lib/base/index.ts";
 import type { ImageProcessConfig } from "../../embedded/process-spec.ts";
 import { readJson, writeJson } from "../../embedded/edge/files.ts";
-import { LayeredRoot } from "./layered-root.ts";
+import type { DirectoryAttributes } from "../../embedded/records.ts";
+import { inheritedDirectories, LayeredRoot } from "./layered-root.ts";
 import type { ImageStatus } from "../../types.ts";
 
 export interface ImageRecord {
@@ -40,6 +41,8 @@ export interface ImageRecord {
   readonly process: ImageProcessConfig;
   /** Absent in older records. */
   readonly tcpPorts?: readonly number[];
+  /** Absent: none. */
+  readonly directories?: readonly DirectoryAttributes[];
   /** Digests of the image's original files. None for an image from a registry. */
   readonly blobs?: readonly string[];
   /** Those of `repoTags` that came from other nodes. */
@@ -49,6 +52,8 @@ export interface ImageRecord {
 export interface LayerRecord {
   readonly diffId: string;
   readonly bytes: number;
+  /** See `UntarResult`. Absent: none. */
+  readonly impliedDirectories?: readonly string[];
 }
 
 export class ImageStore {
@@ -206,10 +211,21 @@ export class ImageStore {
     }
   }
 
-  /** A small file of the image. Empty when there is none. Symbolic links are not followed. */
+  /** A small file of the image. Empty when there is none. Symbolic links are followed within the image. */
   readFile(layers: readonly number[], path: string): string {
-    const file = new LayeredRoot(layers.toReversed().map((number) => this.layerPath(number))).find(path);
+    const root = new LayeredRoot(layers.toReversed().map((number) => this.layerPath(number)));
+    const file = root.find(root.resolve(path));
     return file?.stats.isFile() ? readSmallFile(file.path) : "";
+  }
+
+  /** `layers`: lowest first. */
+  inheritedDirectories(layers: readonly number[]): readonly DirectoryAttributes[] {
+    return inheritedDirectories(
+      layers.toReversed().map((number) => ({
+        path: this.layerPath(number),
+        implied: readJson<LayerRecord>(this.#layerRecordPath(number))?.impliedDirectories ?? [],
+      })),
+    );
   }
 
   #write(image: ImageRecord): void {

@@ -4,7 +4,7 @@
  * files do not block the agent, and so that it can change its root: no archive can write outside of the directory. Edge
  * file.
  */
-import { openSync, writeSync } from "node:fs";
+import { openSync } from "node:fs";
 import { Readable } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 import { changeRoot, processControl, syncFileSystem } from "../../../../lib/linux/edge/index.ts";
@@ -20,6 +20,7 @@ export type UnpackResult =
       readonly compressedBytes: number;
       readonly bytes: number;
       readonly entries: number;
+      readonly impliedDirectories: readonly string[];
     }
   | { readonly type: "error"; readonly message: string };
 
@@ -30,7 +31,7 @@ export async function runUnpack(argv: readonly string[]): Promise<void> {
   } catch (error) {
     result = { type: "error", message: error instanceof Error ? error.message : String(error) };
   }
-  writeSync(1, JSON.stringify(result));
+  await Bun.write(Bun.stdout, JSON.stringify(result));
   process.exit(result.type === "ok" ? 0 : 1);
 }
 
@@ -44,7 +45,7 @@ async function unpack(directory: string): Promise<UnpackResult> {
   process.chdir("/");
   const outer = new HashingSource(Bun.stdin.stream());
   const inner = new HashingSource(decompress(outer));
-  const { entries, bytes } = await untar(inner, "");
+  const content = await untar(inner, "");
   // Both digests cover bytes that follow the end of the archive, too.
   for await (const _ of inner);
   for await (const _ of outer);
@@ -54,8 +55,7 @@ async function unpack(directory: string): Promise<UnpackResult> {
     digest: outer.digest(),
     diffId: inner.digest(),
     compressedBytes: outer.length,
-    bytes,
-    entries,
+    ...content,
   };
 }
 

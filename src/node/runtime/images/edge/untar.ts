@@ -31,8 +31,11 @@ import { readTar, type TarEntry } from "../../../../lib/tar/index.ts";
 export interface UntarResult {
   readonly entries: number;
   readonly bytes: number;
+  /** Parents of entries that have no entry themselves, as absolute paths in the layer; the shallowest ones, if they are many. */
+  readonly impliedDirectories: readonly string[];
 }
 
+const impliedDirectoriesMax = 200;
 const whiteoutPrefix = ".wh.";
 const opaqueMarker = ".wh..wh..opq";
 
@@ -47,12 +50,14 @@ export async function untar(source: AsyncIterable<Uint8Array>, root: string): Pr
     await layer.add(entry, content);
   }
   layer.finish();
-  return { entries, bytes };
+  return { entries, bytes, impliedDirectories: layer.impliedDirectories() };
 }
 
 class LayerWriter {
   readonly #root: string;
   readonly #made = new Set<string>();
+  /** Whiteouts last: they hide only the layers below, wherever they are in the archive. */
+  readonly #whiteouts: string[] = [];
   /** Times last: making an entry changes those of its directory. */
   readonly #directoryTimes = new Map<string, number>();
 
@@ -66,7 +71,7 @@ class LayerWriter {
     if (path === this.#root && entry.type !== "directory") throw new RangeError("tar: the root is not a directory");
     if (path !== this.#root) this.#makeParents(path);
     if (name.startsWith(whiteoutPrefix)) {
-      this.#whiteOut(path, name);
+      this.#whiteouts.push(path);
       return;
     }
     switch (entry.type) {
@@ -107,7 +112,17 @@ class LayerWriter {
     setAttributes(path, entry);
   }
 
+  impliedDirectories(): readonly string[] {
+    return [...this.#made]
+      .filter((path) => !this.#directoryTimes.has(path))
+      .map((path) => path.slice(this.#root.length))
+      .filter((path) => path.length > 1)
+      .sort((a, b) => a.length - b.length)
+      .slice(0, impliedDirectoriesMax);
+  }
+
   finish(): void {
+    for (const path of this.#whiteouts) whiteOut(path);
     for (const [path, mtime] of this.#directoryTimes) utimesSync(path, mtime, mtime);
   }
 
@@ -122,7 +137,7 @@ class LayerWriter {
     const parent = posix.dirname(path);
     if (this.#made.has(parent)) return;
     mkdirSync(parent, { recursive: true, mode: 0o755 });
-    this.#made.add(parent);
+    for (let each = parent; !this.#made.has(each); each = posix.dirname(each)) this.#made.add(each);
   }
 
   #makeDirectory(path: string, entry: TarEntry): void {
@@ -133,19 +148,6 @@ class LayerWriter {
     chmodSync(path, entry.mode);
     setAttributes(path, entry);
     this.#directoryTimes.set(path, entry.mtime);
-  }
-
-  #whiteOut(path: string, name: string): void {
-    const parent = posix.dirname(path);
-    if (name === opaqueMarker) {
-      setExtendedAttribute(parent, "trusted.overlay.opaque", Buffer.from("y"));
-      return;
-    }
-    // Metadata of AUFS, which other file systems do not use.
-    if (name.startsWith(".wh..wh.")) return;
-    const target = posix.join(parent, name.slice(whiteoutPrefix.length));
-    remove(target);
-    makeNode(target, S_IFCHR, 0);
   }
 
   async #writeFile(path: string, entry: TarEntry, content: AsyncIterable<Uint8Array>): Promise<void> {
@@ -163,6 +165,19 @@ class LayerWriter {
   }
 }
 
+function whiteOut(path: string): void {
+  const [parent, name] = [posix.dirname(path), posix.basename(path)];
+  if (name === opaqueMarker) return makeOpaque(parent);
+  // Metadata of AUFS, which other file systems do not use.
+  if (name.startsWith(".wh..wh.")) return;
+  const target = posix.join(parent, name.slice(whiteoutPrefix.length));
+  const own = lstatSync(target, { throwIfNoEntry: false });
+  if (own === undefined) makeNode(target, S_IFCHR, 0);
+  else if (own.isDirectory()) makeOpaque(target);
+}
+
+const makeOpaque = (path: string) => setExtendedAttribute(path, "trusted.overlay.opaque", Buffer.from("y"));
+
 function createFile(path: string): number {
   try {
     return openSync(path, "wx", 0o600);
@@ -176,12 +191,17 @@ function createFile(path: string): number {
 function setAttributes(path: string, entry: TarEntry): void {
   for (const [name, value] of entry.extendedAttributes) {
     // overlayfs attributes in an image would redirect lookups. Only this file may set them.
-    if (!name.startsWith("trusted.")) setExtendedAttribute(path, name, value);
+    if (name.startsWith("trusted.")) continue;
+    try {
+      setExtendedAttribute(path, name, value);
+    } catch (error) {
+      // Images that were made on macOS have attributes that Linux does not know. Links cannot have those of users.
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== "EOPNOTSUPP" && !(code === "EPERM" && name.startsWith("user."))) throw error;
+    }
   }
 }
 
 function remove(path: string): void {
   rmSync(path, { recursive: true, force: true });
 }
-
-/** Reads exact numbers of bytes from a stream of chunks. */

@@ -46,7 +46,7 @@ import { protectBinary } from "./agent-binary.ts";
 import { detectCgroups } from "../cgroup.ts";
 import { bootTimeMs } from "../shim/fence.ts";
 import { readJson, StateFiles, writeJson } from "../files.ts";
-import { resolveImageMount } from "./image-mounts.ts";
+import { layersOf, resolveImageMount, rootChangesOf } from "./image-mounts.ts";
 import { checkHost, readHostFacts } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 import { resolveProcess, resolveStopSignal } from "../../process-spec.ts";
@@ -290,10 +290,11 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
         imageMounts: config.imageMounts?.map((each) =>
           resolveImageMount(host, each, layersOf(this.#image(each.image))),
         ),
+        rootChanges: rootChangesOf(host, image),
         process: resolveProcess({
           config,
           image: image.process,
-          hostname: sandbox.record.config.hostname,
+          hostname: sandbox.hostname,
           passwd: this.images.readFile(image, "etc/passwd"),
           group: this.images.readFile(image, "etc/group"),
         }),
@@ -569,9 +570,6 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     return Buffer.from(this.#world.random.bytes(32)).toString("hex");
   }
 }
-
-/** Topmost first. */
-const layersOf = (image: { readonly layers: readonly number[] }) => image.layers.map(String).toReversed();
 
 const logPath = (sandbox: Sandbox, { record }: ContainerEntry): string =>
   join(sandbox.record.config.logDirectory, record.config.logPath);

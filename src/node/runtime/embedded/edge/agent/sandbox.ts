@@ -1,6 +1,7 @@
 /** One sandbox as the agent sees it: its connection to the shim, its record, the states of its containers. Edge file. */
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { isAlive, type ProcessIdentity, signalProcess, unmount } from "../../../../../lib/linux/edge/index.ts";
 import { signals } from "../../../../../lib/linux/index.ts";
@@ -118,7 +119,7 @@ export class Sandbox {
       logFilesMax: host.logFilesMax,
     };
     writeJson(shimConfigPath(host, id), shim);
-    writeFileSync(join(own, "hostname"), `${config.hostname}\n`);
+    writeFileSync(join(own, "hostname"), `${this.hostname}\n`);
     writeResolvConf(join(own, "resolv.conf"), config.dns);
     createCgroup(host.cgroups, sandboxCgroup(host.cgroupRoot, config), { pidsLimit: config.pidsLimit });
     if (config.resources) this.updateResources(config.resources);
@@ -217,6 +218,12 @@ export class Sandbox {
     rmSync(shmPath(host, id), { recursive: true, force: true });
     rmSync(shimSocketPath(host, id), { force: true });
     await rm(sandboxPath(host, id), { recursive: true, force: true });
+  }
+
+  /** With the network of the node, a pod has its name, too. */
+  get hostname(): string {
+    const { config } = this.record;
+    return config.hostNetwork ? hostname() : config.hostname;
   }
 
   /** The group goes first: after a crash, only the files tell that it exists. */

@@ -26,6 +26,7 @@ import {
   openCgroupProcs,
   readOomKills,
 } from "../cgroup.ts";
+import { tunDevice } from "../../device-rules.ts";
 import { confineDevices } from "../device-cgroup.ts";
 import type { Connection } from "../connection.ts";
 import { unknownExit } from "../../exit-status.ts";
@@ -86,6 +87,13 @@ export interface ShimContext {
 type FilesPlan = Omit<ContainerPlan, keyof ProcessPlan | "devptsFd" | "gate" | "users"> & {
   readonly users: Omit<ContainerUsers, "pidFile"> | undefined;
 };
+
+interface Surroundings {
+  readonly pidNamespace: number | undefined;
+  readonly devices: readonly DeviceNode[];
+  /** The control group limits the use of devices. */
+  readonly isConfined: boolean;
+}
 
 export class ShimContainer {
   readonly record: ContainerRecord;
@@ -193,7 +201,11 @@ export class ShimContainer {
     try {
       const pidNamespace = pause.pidNamespace ?? this.#openTarget(opened);
       const given = (config.devices ?? []).map((each) => givenDevice(each, process.user));
-      if (cgroups && !config.security.privileged) confineDevices(cgroups, this.#cgroup, permittedDevices(given));
+      const tun = process.capabilities.includes("NET_ADMIN") ? [tunDevice] : [];
+      const isConfined =
+        cgroups !== undefined &&
+        !config.security.privileged &&
+        confineDevices(cgroups, this.#cgroup, permittedDevices([...given, ...tun]));
       const hostId = pause.users?.hostId ?? 0;
       const terminals = { ptmxmode: "0666", mode: "0620", gid: String(hostId + 5) };
       const devptsFd = createFileSystem("devpts", terminals, deviceAttributes);
@@ -202,8 +214,9 @@ export class ShimContainer {
       stdio = config.tty ? openTerminalStdio(devptsFd, uid) : openPipes({ stdin: config.stdin, uid });
       gate = this.#openGate();
       const devices = config.security.privileged ? [...hostDevices(), ...given] : given;
-      const { users, ...files } = this.#containerPlan(opened, pidNamespace, devices);
-      const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, gate: gate?.child };
+      const { users, ...files } = this.#containerPlan(opened, { pidNamespace, devices, isConfined });
+      const mayMakeDevices = isConfined && tun.length > 0;
+      const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, mayMakeDevices, gate: gate?.child };
       const monitor = await Monitor.start({
         ...{ paths: this.#context.config, container: this.record, pause, pidNamespace, streams: stdio },
         program: this.#context.openProgram("monitor"),
@@ -252,7 +265,7 @@ export class ShimContainer {
     return openHookGate({ children, pause, containerId: id, directory: containerPath(shim, id), hooks: config.hooks });
   }
 
-  #containerPlan(opened: number[], pidNamespace: number | undefined, devices: readonly DeviceNode[]): FilesPlan {
+  #containerPlan(opened: number[], { pidNamespace, devices, isConfined }: Surroundings): FilesPlan {
     const { cgroups, config: shim, sandbox } = this.#context;
     const { users } = this.#context.pause;
     const { security } = this.record.config;
@@ -264,7 +277,10 @@ export class ShimContainer {
     const layers = layersPath(shim);
     const directory = containerPath(shim, this.record.id);
     const own = relative(layers, directory);
-    const mounts = [...this.#openMounts(opened)];
+    const root = new LayeredRoot(this.record.layers.map((layer) => join(layers, layer)));
+    const mounts = [...this.#openMounts(opened, root, isConfined)];
+    const { workingDirectory } = this.record.process;
+    const paths = [...this.record.config.mounts.map((mount) => mount.containerPath), workingDirectory];
     if (users) {
       // Changed files belong to the users of the host: the kernel cannot translate the upper directory of an overlay.
       chownSync(join(directory, "upper"), users.hostId, users.hostId);
@@ -280,6 +296,8 @@ export class ShimContainer {
       rootDirectory: `${own}/root`,
       ...{ security, mounts, devices, cgroups },
       imageMounts: this.record.imageMounts,
+      rootChanges: this.record.rootChanges,
+      workingDirectoryTarget: mountPoints(paths, (path) => root.resolve(path)).get(workingDirectory)!,
       shmFd: open(sandbox.config.hostIpc ? "/dev/shm" : shmPath(shim, shim.sandboxId)),
       users: users && {
         ...users,
@@ -306,14 +324,14 @@ export class ShimContainer {
     };
   }
 
-  #openMounts(opened: number[]): readonly BindMount[] {
-    const { config: shim, sandbox, pause } = this.#context;
+  #openMounts(opened: number[], root: LayeredRoot, isConfined: boolean): readonly BindMount[] {
+    const { config: shim, pause } = this.#context;
     const { config } = this.record;
     const { security } = config;
     const given = new Set(config.mounts.map((mount) => mount.containerPath));
     const own = sandboxPath(shim, shim.sandboxId);
     const defaults = ["/etc/resolv.conf", "/etc/hostname"]
-      .filter((path) => !given.has(path) && !(path === "/etc/hostname" && sandbox.config.hostNetwork))
+      .filter((path) => !given.has(path))
       .map((path) => ({
         hostPath: join(own, path.slice("/etc/".length)),
         containerPath: path,
@@ -321,13 +339,13 @@ export class ShimContainer {
         propagation: "private" as const,
       }));
     const mounts: readonly Mount[] = [...defaults, ...config.mounts];
-    const root = new LayeredRoot(this.record.layers.map((layer) => join(layersPath(shim), layer)));
     const points = mountPoints(
       mounts.map((mount) => mount.containerPath),
       (path) => root.resolve(path),
     );
     return mounts.map((mount) => {
-      const set = (mount.readOnly ? MOUNT_ATTR.RDONLY : 0) | (security.privileged ? 0 : MOUNT_ATTR.NODEV);
+      const hasDevices = security.privileged || (isConfined && isHostDevice(mount));
+      const set = (mount.readOnly ? MOUNT_ATTR.RDONLY : 0) | (hasDevices ? 0 : MOUNT_ATTR.NODEV);
       const userNamespace = pause.users?.namespace;
       const { isRecursiveReadOnly, propagation } = mount;
       const fd = cloneSource(mount, {
@@ -521,6 +539,9 @@ function exitCodeOfFailure({ cause }: RuntimeError): number {
   if (code === "ENOENT") return 127;
   return code === "EACCES" || code === "ENOEXEC" || code === "EISDIR" ? 126 : 128;
 }
+
+/** Such as /dev/null over a file of the image, or /dev/urandom in the place of /dev/random. */
+const isHostDevice = ({ hostPath }: Mount): boolean => hostPath.startsWith("/dev/");
 
 function cloneSource({ hostPath, isResolved }: Mount, attributes: MountAttributes): number {
   if (isResolved !== true) return cloneMountTree(hostPath, attributes);
