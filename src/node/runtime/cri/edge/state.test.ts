@@ -20,7 +20,9 @@ async function killedContainer() {
     [cri.listSandboxes, { items: [] }],
     [cri.containerStatus, { status, info: [] }],
   ]);
-  const connection = { call: async (method: unknown) => structuredClone(answers.get(method)) } as CriConnection;
+  const connection = {
+    call: async (method: unknown) => structuredClone(answers.get(method)),
+  } as unknown as CriConnection;
   const nothing = async () => undefined;
   const state = new CriState({ world, connection, owner: "me", onReady: nothing, onGone: nothing });
   await state.refresh();
