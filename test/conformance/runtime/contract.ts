@@ -490,7 +490,8 @@ export function runtimeContract(
 
     check("exec: a slow reader slows the process down, and loses nothing", "real", async ({ runtime, run }) => {
       const { containerId } = await run();
-      const size = 8 * 1024 * 1024;
+      // More than the buffers of a TCP connection take, which is up to 36 MiB on new kernels.
+      const size = 48 * 1024 * 1024;
       const session = await runtime.exec(containerId, {
         command: ["sh", "-c", `head -c ${size} /dev/zero; echo done > /tmp/done`],
         tty: false,
