@@ -60,6 +60,17 @@ async function inTurn<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
+/**
+ * kubectl 1.30 to 1.33 read from the WebSocket of exec before they have created its streams. On a busy machine they
+ * then drop the first messages, and say so (kubernetes/kubernetes#131189). No server can prevent that, so such a run
+ * is repeated once.
+ */
+async function withAllMessages(minor: number, start: () => Promise<RunResult>): Promise<RunResult> {
+  const result = await start();
+  const hasDropped = minor <= 33 && (result.stderr + result.stdout).includes("Unknown stream id");
+  return hasDropped ? start() : result;
+}
+
 interface RunOptions {
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;
@@ -95,7 +106,7 @@ export class Kubectl {
   }
 
   run(command: string | readonly string[], options: RunOptions = {}): Promise<RunResult> {
-    return inTurn(() => run(this.#argv(command), { ...options, env: { ...this.#environment(), ...options.env } }));
+    return this.#run(this.#argv(command), options);
   }
 
   /** Resolves with the output; rejects if kubectl fails. */
@@ -124,7 +135,7 @@ export class Kubectl {
   /** Runs kubectl in a terminal and types `typed`. Resolves with the text on the terminal. */
   async inTerminal(command: string, typed = ""): Promise<RunResult> {
     const line = this.#argv(command).map(quoted).join(" ");
-    return inTurn(() => run(["script", "-qec", line, "/dev/null"], { stdin: typed, env: this.#environment() }));
+    return this.#run(["script", "-qec", line, "/dev/null"], { stdin: typed });
   }
 
   file(name: string, text: string, mode = 0o644): string {
@@ -132,6 +143,11 @@ export class Kubectl {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text, { mode });
     return path;
+  }
+
+  #run(argv: readonly string[], options: RunOptions): Promise<RunResult> {
+    const env = { ...this.#environment(), ...options.env };
+    return withAllMessages(this.minor, () => inTurn(() => run(argv, { ...options, env })));
   }
 
   #argv(command: string | readonly string[]): string[] {
