@@ -7,13 +7,8 @@
  */
 import { checkSteps, runChecks } from "./check.ts";
 import { endToEndTests, runEndToEnd } from "./e2e.ts";
+import { type Counts, readCounts, readFailures } from "./test-output.ts";
 import { ensureDocker } from "./tools.ts";
-
-interface Counts {
-  passed: number;
-  failed: number;
-  skipped: number;
-}
 
 /** Default time limit of a test. It is long, because tests must not fail on a slow machine. */
 const timeout = "--timeout=60000";
@@ -65,8 +60,9 @@ async function runTests(
   total.failed += counts.failed;
   total.skipped += counts.skipped;
   if (counts.failed === 0) return;
-  const failedTests = new Set(output.match(/(?<=^\(fail\) ).*$/gm) ?? ["no test is named; see above"]);
-  failures.push(...[...failedTests].map((test) => `${name}: ${test}`));
+  const failed = readFailures(output);
+  if (failed.length === 0) failures.push(`${name}: no test is named; see above`);
+  for (const { test, reason } of failed) failures.push([`${name}: ${test}`, ...reason].join("\n      "));
 }
 
 async function runUnitTests(onOutput: (chunk: Uint8Array) => void): Promise<number> {
@@ -98,10 +94,4 @@ async function spawnTests(command: readonly string[], onOutput: (chunk: Uint8Arr
   };
   await Promise.all([pass(child.stdout), pass(child.stderr)]);
   return child.exited;
-}
-
-/** Bun's summary: ` 12 pass`, ` 0 fail`, ` 1 skip`, each on a line of its own. */
-function readCounts(output: string): Counts {
-  const count = (word: string) => Number(output.match(new RegExp(`^\\s*(\\d+) ${word}$`, "m"))?.[1] ?? 0);
-  return { passed: count("pass"), failed: count("fail"), skipped: count("skip") + count("todo") };
 }
