@@ -87,17 +87,15 @@ export function runLeaderTasks(server: ServerContext): void {
 }
 
 async function reconcileMembership({ world, config, store, apiServer, leaderKey }: LeaderContext): Promise<Stop> {
-  const publish = (servers: readonly NodeRecord[]): void => {
+  const publish = (servers: readonly NodeRecord[]): Promise<void> => {
     const endpoints = servers.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "");
-    apiServer.publishEndpoints(endpoints, leaderKey).catch((error: unknown) => {
-      world.log.warn("the endpoints of the API were not published", { error });
-    });
+    return apiServer.publishEndpoints(endpoints, leaderKey);
   };
   const reconciler = new MembershipReconciler({
     ...{ world, storage: store.storage, leaderKey, member: store.member },
     ...{ votersMax: config.votersMax, replaceAfterMs: config.replaceAfterMs },
     isNodeReady: async (name) => (await nodeState(apiServer, name)) === "ready",
-    onServers: publish,
+    publish,
   });
   await reconciler.start();
   return () => reconciler.stop();

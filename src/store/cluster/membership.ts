@@ -42,13 +42,17 @@ export interface MembershipReconcilerOptions {
   readonly member: LeadingMember | undefined;
   readonly votersMax: number;
   readonly replaceAfterMs: number;
-  /** Called with the servers that answer, this one included, whenever they change. In order of names. */
-  readonly onServers: (servers: readonly NodeRecord[]) => void;
+  /**
+   * Called with the servers that answer, this one included, whenever they change. In order of names. Calls do not
+   * overlap, and one that rejects is repeated.
+   */
+  readonly publish: (servers: readonly NodeRecord[]) => Promise<void>;
 }
 
 const reconcileMs = 500;
 /** A server that was silent for longer is not published as an endpoint of the API. */
 const silentMs = 3_000;
+const publishAgainMs = 5_000;
 /**
  * A member is removed this long after its record was deleted. A removed member receives nothing more, and `agent leave`
  * must still receive the answer to its request.
@@ -63,6 +67,7 @@ export class MembershipReconciler {
   /** By member id: the time of its last answer, on the monotonic clock. */
   readonly #lastActiveMs = new Map<number, number>();
   #publishedServers: string | undefined;
+  #isPublishing = false;
   #watch: WatchHandle | undefined;
   #cancelTimer: Cancel | undefined;
   #change: Promise<void> | undefined;
@@ -177,9 +182,22 @@ export class MembershipReconciler {
   #publish(alive: readonly NodeRecord[]): void {
     const sorted = [...alive].sort((left, right) => (left.name < right.name ? -1 : 1));
     const shown = JSON.stringify(sorted);
-    if (shown === this.#publishedServers) return;
-    this.#publishedServers = shown;
-    this.#options.onServers(sorted);
+    if (shown === this.#publishedServers || this.#isPublishing) return;
+    const { publish, world } = this.#options;
+    this.#isPublishing = true;
+    const end = (published: string | undefined): void => {
+      this.#publishedServers = published;
+      this.#isPublishing = false;
+      this.#reconcileSoon();
+    };
+    publish(sorted).then(
+      () => end(shown),
+      (error: unknown) => {
+        if (this.#isStopped) return;
+        world.log.warn("the endpoints of the API were not published", { error });
+        world.clock.after(publishAgainMs, () => end(undefined));
+      },
+    );
   }
 
   #plan(servers: readonly ServerState[]): MembershipStep | undefined {
