@@ -3,9 +3,8 @@
  * the private key of the addressed server, which is never written down, and the secret that all servers share. So
  * neither a copy of the store nor write access to it reveals a key.
  */
-import { hkdfSync } from "node:crypto";
-import nacl from "tweetnacl";
-import { aesGcm, deriveKey, fingerprint, newKey } from "./ciphers.ts";
+import { createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync, type KeyObject } from "node:crypto";
+import { aesGcm, deriveKey, fingerprint } from "./ciphers.ts";
 
 const none = new Uint8Array(0);
 
@@ -14,13 +13,13 @@ export class KeyExchange {
   readonly publicKey: string;
   /** Names the shared secret. Servers with different secrets cannot exchange keys. */
   readonly secretName: string;
-  readonly #privateKey: Uint8Array;
+  readonly #privateKey: KeyObject;
   readonly #shared: Uint8Array;
 
   constructor(sharedSecret: string) {
-    const { publicKey, secretKey } = nacl.box.keyPair.fromSecretKey(newKey());
-    this.publicKey = publicKey.toBase64();
-    this.#privateKey = secretKey;
+    const { publicKey, privateKey } = generateKeyPairSync("x25519");
+    this.publicKey = Buffer.from(publicKey.export({ format: "jwk" }).x!, "base64url").toString("base64");
+    this.#privateKey = privateKey;
     this.#shared = deriveKey(sharedSecret, "kubun encryption handover");
     this.secretName = fingerprint(this.#shared);
   }
@@ -36,7 +35,8 @@ export class KeyExchange {
   }
 
   #cipherWith(publicKey: string) {
-    const common = nacl.scalarMult(this.#privateKey, Uint8Array.fromBase64(publicKey));
+    const key = { kty: "OKP", crv: "X25519", x: Buffer.from(publicKey, "base64").toString("base64url") };
+    const common = diffieHellman({ privateKey: this.#privateKey, publicKey: createPublicKey({ key, format: "jwk" }) });
     return aesGcm(new Uint8Array(hkdfSync("sha256", common, this.#shared, "kubun encryption handover", 32)));
   }
 }
