@@ -1,5 +1,5 @@
 /** Runs controllers. They share informers; each has its own queue and identity. */
-import type { KeepRunning, World } from "../../lib/base/index.ts";
+import type { KeepRunning, Running, World } from "../../lib/base/index.ts";
 import {
   createEventRecorder,
   createInformerSet,
@@ -24,7 +24,7 @@ export interface StartControllersOptions {
 }
 
 export interface Controllers {
-  /** Resolves when all informers have their first list and all controllers run. Never if stopped before. */
+  /** Resolves when all informers have their first list and all controllers run. Must not be awaited after `stop`. */
   readonly started: Promise<void>;
   /** Resolves when the running reconciles are done. */
   stop(): Promise<void>;
@@ -37,15 +37,22 @@ export function runControllers(start: StartControllersOptions): Controllers {
   const kinds = createServedKinds({ client: start.clientFor(informerIdentity), world, informers });
   let lastTurn = Promise.resolve();
   /**
-   * Each controller starts with an event for each existing object. With a turn of the event loop each, requests are
-   * served in between.
+   * Each controller lists its kinds, and later starts with an event for each existing object. With a turn of the event
+   * loop for each of these steps, requests are served in between.
    */
   const nextTurn = () => (lastTurn = lastTurn.then(() => new Promise((resolve) => void world.clock.after(0, resolve))));
-  const running = start.controllers.map((descriptor) => {
-    let current: ReturnType<typeof runController>;
-    // The controller is there at once. Only its start takes time.
-    const kept = keepRunning(`controller ${descriptor.name}`, async () => (current = runController(descriptor)));
-    return { current: () => current, stop: async () => (await kept).stop() };
+  const current = new Map<string, ReturnType<typeof runController>>();
+  const kept: Promise<Running>[] = [];
+  let isStopped = false;
+  const setUps = start.controllers.map(async (descriptor) => {
+    await nextTurn();
+    if (isStopped) return;
+    const begin = async () => {
+      const controller = runController(descriptor);
+      current.set(descriptor.name, controller);
+      return controller;
+    };
+    kept.push(keepRunning(`controller ${descriptor.name}`, begin));
   });
 
   function runController(descriptor: ControllerDescriptor) {
@@ -70,16 +77,19 @@ export function runControllers(start: StartControllersOptions): Controllers {
       recorder.stop();
       await queue.stop();
     };
-    return { name, queue, started, stop };
+    return { queue, started, stop };
   }
 
   return {
-    started: Promise.all(running.map(({ current }) => current().started)).then(() => undefined),
+    started: Promise.all(setUps)
+      .then(() => Promise.all([...current.values()].map(({ started }) => started)))
+      .then(() => undefined),
     async stop() {
+      isStopped = true;
       kinds.stop();
-      await Promise.all(running.map((each) => each.stop()));
+      await Promise.all(kept.map(async (each) => (await each).stop()));
       informers.stop();
     },
-    stats: () => Object.fromEntries(running.map(({ current }) => [current().name, current().queue.stats])),
+    stats: () => Object.fromEntries([...current].map(([name, { queue }]) => [name, queue.stats])),
   };
 }
