@@ -5,7 +5,7 @@ import type { ApiServer } from "../apiserver/index.ts";
 import { type ClusterPki, publicKeyOf } from "../lib/pki/index.ts";
 import { type NodeRecord, ProbeResponder, putNode } from "../store/cluster/index.ts";
 import { releasePorts } from "../node/proxy/edge/index.ts";
-import { cidrsOf, isLoopbackIp, joinHostPort, sleep, type World } from "../lib/base/index.ts";
+import { cidrsOf, equalJson, isLoopbackIp, joinHostPort, sleep, type World } from "../lib/base/index.ts";
 import { type Past, StorageError } from "../store/mvcc/index.ts";
 import { LiveCertificates } from "./certificates/live-certificates.ts";
 import { kubeletTls } from "./certificates/live-options.ts";
@@ -53,12 +53,11 @@ export async function startServer(start: StartContext): Promise<void> {
   const isFirst = node.cluster.isFounder && node.cluster.isRestored !== true;
   const knownCidr = node.nodePodCidr ?? (isFirst ? firstNodeCidr(config.podCidr) : undefined);
   const nodeParts = new NodeParts(start);
-  const early = knownCidr === undefined ? undefined : { gateways: await nodeParts.prepare(knownCidr) };
-  const firstAddresses = chooseAddresses(config, early?.gateways);
+  const preparing = knownCidr === undefined ? undefined : nodeParts.prepare(knownCidr);
+  const { addresses: firstAddresses, certificates } = await loadCertificates(start, preparing);
   report.onPart("node", `${config.nodeName} at ${firstAddresses.internal.join(" and ")}`);
   report.onPart("data", paths.root);
 
-  const certificates = new LiveCertificates(await loadPki(start, firstAddresses));
   const { pki } = certificates;
   const leaving = { isRequested: false, isRemoved: false };
   const onRemoved = (): boolean => (leaving.isRemoved = leaving.isRequested);
@@ -79,7 +78,7 @@ export async function startServer(start: StartContext): Promise<void> {
   await apiServer.ready;
 
   const nodeClient = localClient(apiServer, { user: nodeUser(config.nodeName), part: "kubelet" });
-  const { gateways } = early ?? { gateways: await nodeParts.prepare(await podCidrOf(start, nodeClient)) };
+  const gateways = await (preparing ?? nodeParts.prepare(await podCidrOf(start, nodeClient)));
   const addresses = chooseAddresses(config, gateways);
   const control = serveControlSocket(paths.root, {
     ...{
@@ -142,6 +141,23 @@ export async function startServer(start: StartContext): Promise<void> {
     ...{ storage, client: nodeClient, processes: () => nodeParts.status() },
     tls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
   });
+}
+
+/**
+ * Makes the certificates while the kubelet's process prepares the pod network. A machine without an address of its own
+ * uses a gateway of that network, and then some certificates are issued again.
+ */
+async function loadCertificates(
+  start: StartContext,
+  gateways: Promise<readonly string[] | undefined> | undefined,
+): Promise<{ readonly addresses: Addresses; readonly certificates: LiveCertificates }> {
+  const loading = Promise.try(() => loadPki(start, chooseAddresses(start.config)));
+  // After a failure the data directory may be removed, so nothing may be writing to it.
+  await Promise.allSettled([gateways, loading]);
+  const addresses = chooseAddresses(start.config, await gateways);
+  const pki = await loading;
+  const usesGateway = !equalJson(addresses, chooseAddresses(start.config));
+  return { addresses, certificates: new LiveCertificates(usesGateway ? await loadPki(start, addresses) : pki) };
 }
 
 async function podCidrOf({ config, world }: StartContext, client: Client): Promise<string> {

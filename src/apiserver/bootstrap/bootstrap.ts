@@ -43,21 +43,31 @@ const namespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
 export async function bootstrap(
   options: BootstrapOptions & RolesOptions & { readonly isPlain: boolean },
 ): Promise<void> {
-  for (const name of namespaces) await ensure(options, "", "namespaces", { metadata: { name } });
-  await bootstrapRoles({ ...options, request: writeRequest(options) });
+  await Promise.all(namespaces.map((name) => ensure(options, "", "namespaces", { metadata: { name } })));
   await Promise.all([
+    bootstrapRoles({ ...options, request: writeRequest(options) }),
+    createKubernetesService(options),
     ...priorityClasses.map((each) => ensure(options, "scheduling.k8s.io", "priorityclasses", each)),
     ...priorityLevels.map((each) => convergeFlow(options, "prioritylevelconfigurations", each)),
     ...flowSchemas.map((each) => convergeFlow(options, "flowschemas", each)),
+    ...(options.isPlain ? [] : [createAdditions(options)]),
   ]);
+}
+
+async function createKubernetesService(options: BootstrapOptions): Promise<void> {
   const range: ServiceCIDR = { metadata: { name: "kubernetes" }, spec: { cidrs: options.serviceCidr.split(",") } };
   await ensure(options, "networking.k8s.io", "servicecidrs", range);
   await ensure(options, "", "services", kubernetesService(options));
-  if (options.isPlain) return;
-  await ensure(options, "storage.k8s.io", "storageclasses", cloneJson(localClass));
-  for (const each of bundledDefinitions) {
-    await converge(options, "apiextensions.k8s.io", "customresourcedefinitions", each, ["spec"]);
-  }
+}
+
+/** What an upstream cluster does not have. */
+async function createAdditions(options: BootstrapOptions): Promise<void> {
+  await Promise.all([
+    ensure(options, "storage.k8s.io", "storageclasses", cloneJson(localClass)),
+    ...bundledDefinitions.map((each) =>
+      converge(options, "apiextensions.k8s.io", "customresourcedefinitions", each, ["spec"]),
+    ),
+  ]);
 }
 
 /** Writes the addresses of all API servers as the endpoints of the `kubernetes` Service. */

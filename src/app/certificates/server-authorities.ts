@@ -32,6 +32,7 @@ export interface ServerIdentity {
  */
 export async function updateAuthorities(server: ServerIdentity): Promise<readonly string[]> {
   const records = await readAuthorities(server.storage, true);
+  if (records.length === 0) return [];
   const { authorities } = describeNode(server.directory, server.nodeName);
   const lacking = records.filter((record) => {
     if (record.replacement !== undefined) return !takeStep(server, record);
