@@ -113,3 +113,36 @@ test("a status is written after a time-out that is followed by a conflict", asyn
   }
   expect(writes.map(({ phase }) => phase)).toEqual(["Running"]);
 });
+
+const waiting = (reason: string, podIP?: string): PodStatus => ({
+  ...{ phase: "Pending", ...(podIP === undefined ? {} : { podIP }) },
+  containerStatuses: [
+    { name: "main", image: "a", imageID: "", ready: false, restartCount: 0, state: { waiting: { reason } } },
+  ],
+});
+
+test("a pod that starts quickly is reported with its address, and then as running", async () => {
+  const { world, writer, writes, pod } = setUp();
+  const created = waiting("ContainerCreating", "10.0.0.2");
+  for (const status of [waiting("ContainerCreating"), created, { ...created, message: "more" }, ready("")]) {
+    writer.set(pod(), status);
+    await world.advance(10);
+  }
+  expect(writes.map(({ phase, podIP }) => [phase, podIP])).toEqual([
+    ["Pending", "10.0.0.2"],
+    ["Running", undefined],
+  ]);
+});
+
+test("a slow creation is reported after half a second, and a problem at once", async () => {
+  const { world, writer, writes, pod } = setUp();
+  const reasons = () => writes.map(({ containerStatuses }) => containerStatuses![0]!.state!.waiting!.reason);
+  for (let step = 0; step < 6; step++) {
+    writer.set(pod(), waiting("ContainerCreating"));
+    await world.advance(100);
+  }
+  expect(reasons()).toEqual(["ContainerCreating"]);
+  writer.set(pod(), waiting("ErrImagePull"));
+  await world.advance(0);
+  expect(reasons()).toEqual(["ContainerCreating", "ErrImagePull"]);
+});

@@ -1,5 +1,6 @@
 /**
  * Writes pod statuses: one write per pod at a time, always the newest status. After a conflict the pod is read again.
+ * A status that only says that the pod is being created waits a moment for the next one.
  */
 import { isReason, semanticallyEqual } from "../../../api/index.ts";
 import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
@@ -28,7 +29,12 @@ interface PodEntry {
   attempts: number;
   /** Undefined unless a retry is due. */
   cancelRetry: Cancel | undefined;
+  /** Undefined unless `wanted` waits for a newer status. */
+  cancelDelay: Cancel | undefined;
 }
+
+/** Most pods run by then. Each write costs the API server, the scheduler and several controllers some work. */
+const creationDelayMs = 500;
 
 const retryInitialMs = 100;
 const retryMaxMs = 10_000;
@@ -45,12 +51,17 @@ export function createStatusWriter(options: {
 
   function pump(uid: string, entry: PodEntry): void {
     if (entry.running || stopped) return;
-    entry.cancelRetry?.();
-    entry.cancelRetry = undefined;
+    cancelTimers(entry);
     entry.running = write(uid, entry).finally(() => {
       entry.running = undefined;
-      if (entry.dirty && entries.get(uid) === entry && !entry.cancelRetry) pump(uid, entry);
+      if (entry.dirty && entries.get(uid) === entry && !entry.cancelRetry) schedule(uid, entry);
     });
+  }
+
+  function schedule(uid: string, entry: PodEntry): void {
+    if (!canWait(entry.wanted, entry.pod.status)) return pump(uid, entry);
+    if (entry.running || stopped) return;
+    entry.cancelDelay ??= world.clock.after(creationDelayMs, () => pump(uid, entry));
   }
 
   async function write(uid: string, entry: PodEntry): Promise<void> {
@@ -107,13 +118,14 @@ export function createStatusWriter(options: {
           dirty: false,
           attempts: 0,
           cancelRetry: undefined,
+          cancelDelay: undefined,
         };
         entries.set(uid, entry);
       }
       if (versionOf(pod) > versionOf(entry.pod)) entry.pod = pod;
       entry.wanted = status;
       entry.dirty = true;
-      pump(uid, entry);
+      schedule(uid, entry);
     },
     async written(podUid) {
       const isOpen = (entry: PodEntry | undefined) => entry && (entry.running || entry.dirty);
@@ -123,17 +135,38 @@ export function createStatusWriter(options: {
       }
     },
     forget(podUid) {
-      entries.get(podUid)?.cancelRetry?.();
+      const entry = entries.get(podUid);
+      if (entry) cancelTimers(entry);
       entries.delete(podUid);
     },
     async stop() {
       stopped = true;
       const writing = [...entries.values()].map(({ running }) => running);
-      for (const entry of entries.values()) entry.cancelRetry?.();
+      for (const entry of entries.values()) cancelTimers(entry);
       entries.clear();
       await Promise.all(writing);
     },
   };
+}
+
+function cancelTimers(entry: PodEntry): void {
+  entry.cancelRetry?.();
+  entry.cancelDelay?.();
+  entry.cancelRetry = entry.cancelDelay = undefined;
+}
+
+const creationReasons: ReadonlySet<string | undefined> = new Set(["ContainerCreating", "PodInitializing"]);
+
+/** A new address cannot wait: the NetworkPolicies of other nodes need it before the pod sends its first packet. */
+function canWait(wanted: PodStatus, current: PodStatus | undefined): boolean {
+  const { phase, podIP, initContainerStatuses = [], containerStatuses = [] } = wanted;
+  const containers = [...initContainerStatuses, ...containerStatuses];
+  return (
+    phase === "Pending" &&
+    podIP === current?.podIP &&
+    containers.length > 0 &&
+    containers.every(({ state }) => creationReasons.has(state?.waiting?.reason))
+  );
 }
 
 /**
