@@ -6,6 +6,7 @@ import { createProviders } from "../control/autoscaler/edge/index.ts";
 import { NodeAutoscaler } from "../control/autoscaler/index.ts";
 import {
   alwaysOnControllers,
+  type Controllers,
   kubeletServingSigner,
   type LoadBalancerOptions,
   startControllers,
@@ -44,6 +45,8 @@ type Stop = () => Promise<void> | void;
 /** Every write of a leader task is guarded by `leaderKey`: the store refuses it once another server leads. */
 interface LeaderContext extends ServerContext {
   readonly leaderKey: LeaderKey;
+  /** The controllers have done everything that they found at their start. */
+  readonly onSettled: () => void;
 }
 
 const leaderTasks: readonly LeaderTask[] = [
@@ -61,7 +64,7 @@ const leaderTasks: readonly LeaderTask[] = [
 ];
 
 /** Takes part in the election, and runs the leader tasks for as long as this server leads. */
-export function runLeaderTasks(server: ServerContext): void {
+export function runLeaderTasks(server: ServerContext, onSettled: LeaderContext["onSettled"]): void {
   const { world, config, store, parts, supervisor } = server;
   const runner = new LeaderTaskRunner({
     world,
@@ -70,7 +73,7 @@ export function runLeaderTasks(server: ServerContext): void {
       for (const { name, disabledBy, start } of leaderTasks) {
         if (disabledBy !== undefined && config.disabled.has(disabledBy)) continue;
         const task = await supervisor.keepRunning(name, async () => {
-          const stop = await start({ ...server, leaderKey });
+          const stop = await start({ ...server, leaderKey, onSettled });
           return { stop: async () => stop?.() };
         });
         running.add(name, async () => task.stop());
@@ -124,6 +127,7 @@ function runUpgrades({ world, store: { storage, member }, apiServer, leaderKey }
  */
 async function runControllers(leader: LeaderContext): Promise<Stop> {
   let running = startControllersOnce(leader);
+  void running.settled().then(leader.onSettled);
   let restarting = Promise.resolve();
   const restart = (): void => {
     restarting = restarting.then(async () => {
@@ -142,7 +146,7 @@ async function runControllers(leader: LeaderContext): Promise<Stop> {
   };
 }
 
-function startControllersOnce(leader: LeaderContext): { stop(): Promise<void> } {
+function startControllersOnce(leader: LeaderContext): Controllers {
   const { world, config, node, store, pki, apiServer, supervisor, leaderKey } = leader;
   const { storage } = store;
   const prober = new NodeProber({ world, storage, name: config.nodeName, connect: tryConnect, leaderKey });

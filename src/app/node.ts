@@ -55,6 +55,8 @@ export interface StartContext {
   readonly world: World;
   /** `node.json` at the start. */
   readonly node: NodeFile;
+  /** The data directory was empty. */
+  readonly isFirstStart: boolean;
   readonly parts: RunningParts;
   readonly supervisor: Supervisor;
   readonly report: NodeReport;
@@ -95,7 +97,8 @@ export async function startNode(given: NodeConfig, report: NodeReport): Promise<
     const config = { ...given, ...node.cluster.settings };
     // Written before anything else is made, so that `agent reset` can undo an incomplete first start.
     writeNodeFile(paths.node, node);
-    const context = contextOf({ config, paths, world, node, parts, supervisor, report }, over.resolve);
+    const { isFirstStart } = checked;
+    const context = contextOf({ config, paths, world, node, isFirstStart, parts, supervisor, report }, over.resolve);
     const { role } = node.cluster;
     const start = async (): Promise<void> => {
       if (role === "worker") return (await import("./worker.ts")).startWorker(context);
@@ -118,7 +121,7 @@ export async function startNode(given: NodeConfig, report: NodeReport): Promise<
 }
 
 function contextOf(
-  of: Pick<StartContext, "config" | "paths" | "world" | "node" | "parts" | "supervisor" | "report">,
+  of: Pick<StartContext, "config" | "paths" | "world" | "node" | "isFirstStart" | "parts" | "supervisor" | "report">,
   onOver: (why: EndReason) => void,
 ): StartContext {
   let current: NodeFile = { ...of.node, ...fileOf(of.config, of.node.cluster) };

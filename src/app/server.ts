@@ -116,7 +116,8 @@ export async function startServer(start: StartContext): Promise<void> {
     const stop = reportLostEntries({ world, client: nodeClient, nodeName: config.nodeName, member });
     parts.add("reports of lost log entries", async () => stop());
   }
-  runLeaderTasks(context);
+  const settled = Promise.withResolvers<void>();
+  runLeaderTasks(context, settled.resolve);
   await startEtcdApi(context, records);
   const api = start.supervisor.tolerate("a request", () => new ApiSocket(paths.apiSocket, apiServer));
   parts.add("API socket", () => api.close());
@@ -141,7 +142,13 @@ export async function startServer(start: StartContext): Promise<void> {
     ...{ storage, client: nodeClient, processes: () => nodeParts.status() },
     tls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
   });
+  // A new cluster is ready when its controllers have made the ServiceAccounts, the IngressClass and their definitions.
+  if (isFirst && start.isFirstStart && store.member) {
+    await settled.promise.finally(world.clock.after(settleMsMax, settled.resolve));
+  }
 }
+
+const settleMsMax = 10_000;
 
 /**
  * Makes the certificates while the kubelet's process prepares the pod network. A machine without an address of its own

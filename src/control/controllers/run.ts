@@ -26,6 +26,8 @@ export interface StartControllersOptions {
 export interface Controllers {
   /** Resolves when all informers have their first list and all controllers run. Must not be awaited after `stop`. */
   readonly started: Promise<void>;
+  /** Resolves when they have started and have nothing to do. In a busy cluster that may never happen. */
+  settled(): Promise<void>;
   /** Resolves when the running reconciles are done. */
   stop(): Promise<void>;
   stats(): Readonly<Record<string, WorkQueueStats>>;
@@ -80,10 +82,22 @@ export function runControllers(start: StartControllersOptions): Controllers {
     return { queue, started, stop };
   }
 
+  const started = Promise.all(setUps).then(async () => {
+    for (const controller of current.values()) await controller.started;
+  });
+  const busyQueue = () =>
+    [...current.values()].find(({ queue: { stats } }) => stats.queued + stats.processing > 0)?.queue;
+
   return {
-    started: Promise.all(setUps)
-      .then(() => Promise.all([...current.values()].map(({ started }) => started)))
-      .then(() => undefined),
+    started,
+    async settled() {
+      await started;
+      // The writes of one controller reach the others a turn later.
+      do {
+        await busyQueue()?.idle();
+        await nextTurn();
+      } while (busyQueue() !== undefined && !isStopped);
+    },
     async stop() {
       isStopped = true;
       kinds.stop();

@@ -348,3 +348,13 @@ test("the Service kube-dns comes back when it is deleted, unless another one has
   await client.delete(resources.services, { ...key, name: "coredns" });
   await cluster.until(found, services);
 });
+
+test("when the controllers have settled, what they make for every cluster is there", async () => {
+  await using cluster = await startCluster({ controllers: true, controllerOptions: { volumeSnapshots: true } });
+  await cluster.controllers!.settled();
+  await cluster.client.get(resources.customResourceDefinitions, { name: "volumesnapshots.snapshot.storage.k8s.io" });
+  const { items } = await cluster.client.list(resources.configMaps, {
+    fieldSelector: "metadata.name=kube-root-ca.crt",
+  });
+  expect(items).toHaveLength(4);
+});
