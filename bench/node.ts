@@ -1,6 +1,7 @@
 /**
- * The compiled binary as users see it: exec → /readyz, exec → first pod Running, pod create → Running one at a time and
- * eight at a time, a Deployment of 100, idle memory and CPU after a minute, size of the binary.
+ * The compiled binary as users see it: exec → /readyz, → "ready" and → first pod Running, pod create → Running one at a
+ * time and eight at a time, a Deployment of 100, idle memory and CPU after a minute, size of the binary. The pods run
+ * `agent hello`, so their times include the start of Bun. The pods of upstream.ts run busybox.
  *
  *   bun bench/node.ts [-o json] [--quick]        needs root; runs in a network namespace of its own
  */
@@ -9,7 +10,9 @@ import { type Client, resourceReferences } from "../src/api/client/index.ts";
 import type { Pod } from "../src/api/types/core.v1.ts";
 import { quantile } from "../src/lab/bench/figures.ts";
 import { agentPath, Cluster, run } from "../test/support/cluster.ts";
+import { eventually } from "../test/support/eventually.ts";
 import { clientOf, cpuSeconds, enterOwnNetwork, printFigures, memoryMegabytes } from "./support/agent.ts";
+import { timeMs } from "./support/timing.ts";
 
 await enterOwnNetwork();
 const quick = process.argv.includes("--quick");
@@ -18,11 +21,21 @@ const { pods, deployments } = resourceReferences;
 
 const figures: Record<string, number> = { binaryMegabytes: statSync(agentPath).size / 1e6 };
 const samples = quick ? 2 : 5;
-const readies: number[] = [];
-const firstPods: number[] = [];
+const starts = {
+  execToReadyz: [] as number[],
+  execToReadyzApiOnly: [] as number[],
+  execToReadyLine: [] as number[],
+  execToFirstPodRunning: [] as number[],
+};
 for (let i = 0; i < samples; i += 1) {
+  {
+    await using apiOnly = new Cluster(["--api-only"]);
+    starts.execToReadyzApiOnly.push((await timeStart(apiOnly)).readyzMs);
+  }
   await using cluster = newCluster();
-  readies.push(await cluster.start());
+  const { readyzMs, readyLineMs } = await timeStart(cluster);
+  starts.execToReadyz.push(readyzMs);
+  starts.execToReadyLine.push(readyLineMs);
   await buildImage(cluster);
   await cluster.stop();
   // The image is there now, so the second start of the same directory measures exec → first pod.
@@ -31,18 +44,29 @@ for (let i = 0; i < samples; i += 1) {
   const client = await clientOf(cluster);
   await createPod(client, `first-${i}`);
   await running(client, `first-${i}`);
-  firstPods.push(performance.now() - execAt);
+  starts.execToFirstPodRunning.push(performance.now() - execAt);
   await remove(client, `first-${i}`);
 }
-figures.execToReadyzP50Ms = quantile(readies, 0.5);
-figures.execToReadyzMaxMs = quantile(readies, 1);
-figures.execToFirstPodRunningP50Ms = quantile(firstPods, 0.5);
-figures.execToFirstPodRunningMaxMs = quantile(firstPods, 1);
+for (const [name, times] of Object.entries(starts)) {
+  figures[`${name}P50Ms`] = quantile(times, 0.5);
+  figures[`${name}MaxMs`] = quantile(times, 1);
+}
 await measurePods();
 await measureIdle();
 
 printFigures(figures);
 process.exit(0);
+
+/** The API answers before kubelet, Service proxy and controllers are ready, which the printed line waits for. */
+async function timeStart(cluster: Cluster): Promise<{ readonly readyzMs: number; readonly readyLineMs: number }> {
+  const isReady = async () =>
+    (await fetch("https://127.0.0.1:6443/readyz", { tls: { rejectUnauthorized: false }, keepalive: false })).ok;
+  const [readyzMs, readyLineMs] = await Promise.all([
+    timeMs(() => eventually("/readyz answers", isReady, 30_000, 5)),
+    cluster.start(),
+  ]);
+  return { readyzMs, readyLineMs };
+}
 
 async function measurePods(): Promise<void> {
   await using cluster = newCluster();
