@@ -22,6 +22,15 @@ interface Options extends SelectionOptions {
   readonly step?: "prepare" | "run";
 }
 
+/**
+ * Specs that prepare a node enter the mounts of process 1, so the cluster needs a process 1 of its own. That is a shell,
+ * because it must reap orphans.
+ */
+const inNamespaces = [
+  ...["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc"],
+  ...["bash", "-c", '"$@"; exit', "init"],
+];
+
 const program = new Command("npm run conformance --")
   .description(`Runs the end-to-end specs of Kubernetes ${suiteVersion} against a new cluster of dist/agent.`)
   .argument("[agent flags...]", "after another --: flags for every agent")
@@ -68,12 +77,15 @@ async function prepareAndRun(): Promise<number> {
   const code = await Bun.spawn(["flock", join(suiteCache, "lock"), ...self("prepare")], output).exited;
   if (code !== 0) return code;
   // The child cleans up when its input ends, and so also when this process is killed.
-  const child = Bun.spawn(["unshare", "--net", "--mount", ...self("run")], {
+  const child = Bun.spawn([...inNamespaces, ...self("run")], {
     ...output,
     stdin: "pipe",
     detached: true,
   });
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => void child.stdin.end());
+  const kubectl = `${programPath("kubectl")} --kubeconfig ${resolve(options.results, "kubeconfig")}`;
+  console.log(`to look into the cluster:\n  nsenter --target ${child.pid} --net ${kubectl} get nodes`);
+  console.log(`to stop it: Ctrl-C or kill ${process.pid}`);
   return child.exited;
 }
 
@@ -89,14 +101,10 @@ async function runInNamespaces(): Promise<number> {
   console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
   const families = options.ipFamilies.split(",") as IpFamily[];
   await using cluster = await startCluster({ nodes: options.nodes, families, agentFlags: program.args, results });
-  const kubectl = `${programPath("kubectl")} --kubeconfig ${cluster.kubeconfig}`;
-  console.log(`the cluster is ready:\n  nsenter --target ${process.pid} --net ${kubectl} get nodes`);
+  console.log("the cluster is ready");
   const hasPassed =
     !options.specs || (!stop.signal.aborted && (await test(cluster, { ...selection, results, signal: stop.signal })));
-  if (options.keep) {
-    console.log(`the cluster runs until Ctrl-C or: kill ${process.ppid}`);
-    await stopped;
-  }
+  if (options.keep) await stopped;
   return hasPassed ? 0 : 1;
 }
 

@@ -30,6 +30,8 @@ const layers = {
     root.link("usr/bin/sh", "bash");
     root.link("usr/bin/nc", "nc.openbsd");
     root.write("etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n");
+    // Specs run the node's commands through it. The nsenter of busybox would run its own commands instead.
+    root.copy(join(await debian("nsenter"), "usr/bin/nsenter"), "usr/bin/nsenter");
     await root.addBusybox("usr/bin");
   },
   agnhost(root) {
@@ -73,6 +75,7 @@ export type LayerName = keyof typeof layers;
 const packageSets = {
   shells: { packages: ["busybox-static", "bash-static"] },
   etcd: { packages: ["etcd-server"] },
+  nsenter: { packages: ["util-linux"] },
   stress: { packages: ["stress"] },
   tools: {
     packages: "base-files bash bind9-dnsutils coreutils curl iperf iproute2 libc-bin netcat-openbsd nginx socat".split(
