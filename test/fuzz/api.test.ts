@@ -302,7 +302,9 @@ async function compareWatches(api: TestServer, watches: readonly OpenWatch[]): P
       (lists[index]!.body.items as Loose[]).map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]),
     );
     expect([path, [...state.keys()].sort()]).toEqual([path, [...listed.keys()].sort()]);
-    for (const [key, object] of state) expect(object).toEqual(listed.get(key));
+    for (const [key, object] of state) {
+      expect(object).toEqual({ apiVersion: object.apiVersion, kind: object.kind, ...listed.get(key) });
+    }
   }
 }
 

@@ -19,7 +19,8 @@ export function serverChecks(
   return [
     { name: "ping", livez: true, check: () => undefined },
     { name: "log", livez: true, check: () => undefined },
-    { name: "store", livez: false, check: storeCheck(storage) },
+    // Clients ask for `/readyz/etcd` and `?exclude=etcd`, whatever the store is.
+    { name: "etcd", livez: false, check: storeCheck(storage) },
     { name: "informer-sync", livez: false, check: () => (cache.isReady ? undefined : "the watch cache is not filled") },
     {
       name: "poststarthook/bootstrap",

@@ -58,6 +58,11 @@ export function spliced(stored: Stored, offset: number): readonly [Uint8Array, U
   ];
 }
 
+/** The same without apiVersion and kind, in two pieces. */
+export function splicedWithoutKind(stored: Stored, offset: number): readonly [Uint8Array, Uint8Array] {
+  return [encoder.encode(`{"metadata":{"resourceVersion":"${stored.revision}",`), stored.value.subarray(offset)];
+}
+
 export function encodeText(text: string): Uint8Array {
   return encoder.encode(text);
 }

@@ -60,8 +60,8 @@ describe("the store", () => {
     expect((await api.call("GET", "/livez")).code).toBe(200);
     const ready = await api.call("GET", "/readyz");
     expect(ready.code).toBe(500);
-    expect(ready.text).toContain("[-]store failed: planted");
-    expect((await api.call("GET", "/readyz?exclude=store")).code).toBe(200);
+    expect(ready.text).toContain("[-]etcd failed: planted");
+    expect((await api.call("GET", "/readyz?exclude=etcd")).code).toBe(200);
   });
 
   test("two servers on one store serve the same objects", async () => {
@@ -141,7 +141,8 @@ describe("a watch is complete", () => {
         else state.set(name, event.object);
       }
       const byName = [...state].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, object]) => object);
-      expect(byName).toEqual(lists[index]!.body.items);
+      const listed = lists[index]!.body.items.map((item: object) => ({ apiVersion: "v1", kind: "ConfigMap", ...item }));
+      expect(byName).toEqual(listed);
     }
   });
 });

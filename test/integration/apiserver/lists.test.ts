@@ -27,6 +27,12 @@ describe("list", () => {
     expect(namesOf(await api.call("GET", "/api/v1/namespaces/nowhere/configmaps"))).toEqual([]);
   });
 
+  test.each(["", "?pretty=true"])("%s has items of built-in kinds without apiVersion and kind", async (query) => {
+    await using api = await withConfigMaps(["a"]);
+    const { apiVersion: _version, kind: _kind, ...item } = (await api.call("GET", `${configMaps}/a`)).body;
+    expect((await api.call("GET", `${configMaps}${query}`)).body.items).toEqual([item]);
+  });
+
   test("contains every write that was answered before", async () => {
     await using api = await startServer();
     for (let index = 0; index < 20; index++) {
@@ -293,7 +299,7 @@ describe("two versions of one resource", () => {
     expect((await api.call("POST", "/api/v1/namespaces/default/events", event)).code).toBe(201);
     const { body } = await api.call("GET", "/apis/events.k8s.io/v1/namespaces/default/events");
     expect([body.kind, body.apiVersion]).toEqual(["EventList", "events.k8s.io/v1"]);
-    expect(body.items[0]).toMatchObject({ apiVersion: "events.k8s.io/v1", regarding: involvedObject, note: "hello" });
+    expect(body.items[0]).toMatchObject({ regarding: involvedObject, note: "hello" });
     const selected = await api.call("GET", "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name%3Dp");
     expect(namesOf(selected)).toEqual(["e"]);
     const watch = await api.watch("/apis/events.k8s.io/v1/namespaces/default/events?fieldSelector=regarding.name%3Dp");

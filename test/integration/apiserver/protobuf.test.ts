@@ -47,9 +47,9 @@ describe("a single response", () => {
     expect(object).toEqual(await asJson(path));
   });
 
-  test("lists have items without apiVersion and kind", async () => {
+  test("a list is the same as in JSON", async () => {
     const { object } = await ask("GET", `${pods}?limit=1&labelSelector=app`);
-    expect(object).toEqual(withoutKinds(await asJson(`${pods}?limit=1&labelSelector=app`)));
+    expect(object).toEqual(await asJson(`${pods}?limit=1&labelSelector=app`));
   });
 
   test("an empty list", async () => {
@@ -166,9 +166,4 @@ async function watchFrames({ server }: TestServer, path: string, parameters = ""
       await reader.cancel();
     },
   };
-}
-
-function withoutKinds(list: KubeObject): KubeObject {
-  const { items } = list as unknown as { items: KubeObject[] };
-  return { ...list, items: items.map(({ apiVersion: _a, kind: _k, ...rest }) => rest) } as unknown as KubeObject;
 }

@@ -19,7 +19,7 @@ import type { WatchEncoders } from "../../cache/watch-stream.ts";
 import { withoutOwners } from "../../registry/copy.ts";
 import { concatBytes, type DeepReadonly } from "../../../lib/base/index.ts";
 import { decodeWithoutOwners } from "../../registry/shortcuts/shared-objects.ts";
-import { encodeText, spliced, type Stored } from "../../registry/stored.ts";
+import { encodeText, spliced, splicedWithoutKind, type Stored } from "../../registry/stored.ts";
 import type { Versions } from "../../registry/versions.ts";
 import { framings } from "./watch-framing.ts";
 import type { Encoding, Negotiated } from "./negotiate.ts";
@@ -43,6 +43,22 @@ export function objectBytes(served: Served, stored: Stored, encoding: "json" | "
   }
   if (stored.revision > 0 && versions.isStorage(definition)) return spliced(stored, versions.offsetOf(definition));
   return [encodeText(JSON.stringify(objectOf(served, stored)))];
+}
+
+/** An item of a list. As upstream, only custom resources name their apiVersion and kind there. */
+export function itemOf(served: Served, stored: Stored): KubeObject {
+  if (served.definition.custom) return objectOf(served, stored);
+  const { apiVersion: _version, kind: _kind, ...item } = objectOf(served, stored);
+  return item;
+}
+
+/** The same as JSON. */
+export function itemBytes(served: Served, stored: Stored): readonly Uint8Array[] {
+  const { versions, definition } = served;
+  if (stored.revision === 0 || !versions.isStorage(definition)) {
+    return [encodeText(JSON.stringify(itemOf(served, stored)))];
+  }
+  return (definition.custom ? spliced : splicedWithoutKind)(stored, versions.offsetOf(definition));
 }
 
 /** Protobuf without the envelope, as in a list. */

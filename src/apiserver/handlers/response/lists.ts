@@ -12,7 +12,7 @@ import type { ListMeta } from "../../../api/types/meta.v1.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
 import type { Pause } from "../../large/turns.ts";
 import { encodeText } from "../../registry/stored.ts";
-import { messageBytes, newline, objectBytes, type ObjectFormat, objectOf, type Served } from "./encoders.ts";
+import { itemBytes, itemOf, messageBytes, newline, type ObjectFormat, objectOf, type Served } from "./encoders.ts";
 import { formOf } from "./forms.ts";
 import type { MessageCache } from "./message-cache.ts";
 
@@ -37,7 +37,7 @@ export async function encodeEntries(served: Served, list: EncodedList): Promise<
     );
   }
   if (form === "object" && encoding === "json" && !isIndented) {
-    const objects = await inSlices(list, (entry) => objectBytes(served, entry, "json"));
+    const objects = await inSlices(list, (entry) => itemBytes(served, entry));
     const items = objects.flatMap((each, index) => (index === 0 ? each : [comma, ...each]));
     return [encodeText(`${JSON.stringify(of).slice(0, -1)},"items":[`), ...items, encodeText("]}\n")];
   }
@@ -49,7 +49,8 @@ export async function encodeEntries(served: Served, list: EncodedList): Promise<
   }
   const elementText = encoding === "yaml" ? yamlElement : isIndented ? indentedElement : JSON.stringify;
   const elements = await inSlices(list, (entry) => {
-    const { items, rows } = documentOf([objectOf(served, entry)]);
+    // The rows of a table can hold whole objects.
+    const { items, rows } = documentOf([(form === "object" ? itemOf : objectOf)(served, entry)]);
     return encodeText(elementText((items ?? rows)![0]!));
   });
   return encoding === "yaml"
