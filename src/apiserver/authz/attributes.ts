@@ -85,7 +85,7 @@ export function denial(user: UserInfo, attributes: Attributes, reason = ""): Api
   return forbidden({ group, resource: resource.split("/", 1)[0]! }, name, text);
 }
 
-export function denialText(user: UserInfo, attributes: Attributes): string {
+function denialText(user: UserInfo, attributes: Attributes): string {
   const who = `User ${JSON.stringify(user.username)} cannot ${attributes.verb}`;
   if (attributes.type === "path") return `${who} path ${JSON.stringify(attributes.path)}`;
   const { group, resource, namespace } = attributes;

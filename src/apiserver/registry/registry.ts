@@ -93,11 +93,6 @@ export class Registry extends ObjectStore {
   }
 
   async create(definition: ResourceDefinition, object: KubeObject, request: WriteRequest): Promise<StoredObject> {
-    // Upstream's store makes this check, so a dry run passes without it.
-    if (request.dryRun) delete object.metadata.resourceVersion;
-    if (object.metadata.resourceVersion) {
-      throw badRequest("resourceVersion should not be set on objects to be created");
-    }
     const { namespace = "" } = object.metadata;
     clearSystemMetadata(object);
     await this.setOwners(definition, object, undefined, request, request.size.bytes);
@@ -130,6 +125,7 @@ export class Registry extends ObjectStore {
     request: WriteRequest,
   ): Promise<StoredObject | undefined> {
     const { nowMs, user, warn, size } = request;
+    const { resourceVersion } = object.metadata;
     setCreationMetadata(object, { definition, nowMs, uid: this.#world.random.uuid() });
     for (const text of dropGatedFields(definition, object, undefined)) warn(text);
     definition.prepareForCreate?.(object, { nowMs, ...user });
@@ -140,6 +136,9 @@ export class Registry extends ObjectStore {
     for (const text of definition.warnings?.(object, undefined) ?? []) warn(text);
     await this.#admission.validate(admissionRequest("CREATE", definition, request, object, undefined));
     if (this.#large.isLarge(size.bytes, definition)) await this.#large.turn();
+    // Upstream's store makes this check. So it comes last, and a dry run passes without it.
+    if (resourceVersion && !request.dryRun)
+      throw badRequest("resourceVersion should not be set on objects to be created");
     return this.insert(definition, object, request);
   }
 

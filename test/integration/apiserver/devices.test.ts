@@ -72,7 +72,7 @@ describe("a claim's status", () => {
     await grant(api);
     expect(await write(api, allocated, onNode("n1"))).toContain(
       'status.allocation: Forbidden: changing status.allocation or status.reservedFor requires resource="resourceclaims/binding", ' +
-        `verb="patch" permission: User "${account}" cannot patch resource "resourceclaims/binding"`,
+        `verb="patch" permission: resourceclaims.resource.k8s.io is forbidden: User "${account}" cannot patch resource "resourceclaims/binding"`,
     );
     await using other = await startServer();
     await other.call("POST", claims, claim({}));

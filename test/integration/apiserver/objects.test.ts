@@ -79,6 +79,13 @@ describe("create", () => {
       "does not match the namespace",
     ],
     ["with a resourceVersion", configMap("a", { resourceVersion: "3" }), 400, "BadRequest", "should not be set"],
+    [
+      "with a resourceVersion and a bad name",
+      configMap("A_b", { resourceVersion: "3" }),
+      422,
+      "Invalid",
+      "metadata.name",
+    ],
     ["of another kind", { ...configMap("a"), kind: "Secret" }, 400, "BadRequest", "cannot be handled as a ConfigMap"],
     ["that is no JSON", "{", 400, "BadRequest", ""],
     ["that is empty", "", 400, "BadRequest", ""],
