@@ -1,6 +1,6 @@
 /** A machine in memory, for tests and simulated nodes. */
 import type { MachineUsage } from "./stats/machine-usage.ts";
-import type { NfsShare } from "./storage/storage-host.ts";
+import type { Disk, NfsShare } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig } from "../runtime/index.ts";
 import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeFile } from "./host.ts";
 
@@ -10,7 +10,7 @@ export interface MemoryHost extends KubeletHost {
   /** Files of the volumes, by directory. */
   readonly volumes: ReadonlyMap<string, readonly VolumeFile[]>;
   /** By mount point. */
-  readonly mounts: ReadonlyMap<string, NfsShare>;
+  readonly mounts: ReadonlyMap<string, NfsShare | Disk>;
   /** `undefined` removes the file. */
   put(path: string, content: string | undefined): void;
   /** Creates a socket, or replaces it by one with another id. `undefined` removes it. */
@@ -60,7 +60,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
   const files = new Map<string, string>();
   const directories = new Set<string>();
   const volumes = new Map<string, readonly VolumeFile[]>();
-  const mounts = new Map<string, NfsShare>();
+  const mounts = new Map<string, NfsShare | Disk>();
   const requests: HttpProbeRequest[] = [];
   const sockets = new Map<string, string>();
   const watchers = new Map<() => void, string>();
@@ -84,6 +84,9 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
       },
       shareMounts: async () => undefined,
       mountNfs: async (share, target) => void mounts.set(target, share),
+      isBlockDevice: async (path) => path.startsWith("/dev/"),
+      mountDisk: async (disk, target) => void mounts.set(target, disk),
+      growDisk: async () => undefined,
       checkServer: async () => undefined,
       remoteUsage: async () => testUsage.disk,
       async prepareLocal(path) {

@@ -328,3 +328,24 @@ test("an NFS volume is mounted with its options, and a server that hangs holds u
   for (const name of ["waiting", "user"]) await s.remove(name);
   expect(t.host.mounts.size).toBe(0);
 });
+
+test("a device of a local volume is mounted for each pod, and for one pod at a time", async () => {
+  await using s = await start();
+  const { t } = s;
+  const { mountDisk } = t.host.storage;
+  const formatted = Promise.withResolvers<void>();
+  let calls = 0;
+  t.host.storage.mountDisk = (...of) => (calls++, formatted.promise.then(() => mountDisk(...of)));
+  const here = { key: "kubernetes.io/hostname", operator: "In" as const, values: [nodeName] };
+  const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions: [here] }] } };
+  await s.bind({ local: { path: "/dev/sdb", fsType: "xfs" }, mountOptions: ["noatime"], nodeAffinity });
+  for (const name of ["one", "two"]) await t.createPod(name, user);
+  await s.pass(() => [...t.host.directories].filter((path) => path.endsWith("~local-volume/v")).length === 2);
+  expect(calls).toBe(1);
+  formatted.resolve();
+  for (const name of ["one", "two"]) await t.untilPhase(name, "Running");
+  const disk = { device: "/dev/sdb", fsType: "xfs", options: ["noatime"], mayFormat: true };
+  expect([...t.host.mounts.values()]).toEqual([disk, disk]);
+  for (const name of ["one", "two"]) await s.remove(name);
+  expect(t.host.mounts.size).toBe(0);
+});

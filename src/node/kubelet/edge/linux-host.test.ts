@@ -187,7 +187,7 @@ test.skipIf(!isRoot)("memory volumes are mounted once with a size limit, and unm
   expect(() => lstatSync(path)).toThrow("ENOENT");
 });
 
-test.skipIf(!isRoot)("fsGroup owns a tree, but not the targets of its links", async () => {
+test.skipIf(!isRoot)("fsGroup owns a tree, also behind a link, but not the targets of its links", async () => {
   const root = join(directory, "group");
   mkdirSync(join(root, "sub"), { recursive: true });
   writeFileSync(join(root, "sub/file"), "");
@@ -199,6 +199,9 @@ test.skipIf(!isRoot)("fsGroup owns a tree, but not the targets of its links", as
   expect([statSync(root).gid, modeOf(join(root, "sub"))]).toEqual([4321, "2775"]);
   expect([statSync(join(root, "sub/file")).gid, modeOf(join(root, "sub/file"))]).toEqual([4321, "660"]);
   expect(statSync(outside).gid).toBe(0);
+  symlinkSync(root, join(directory, "group-link"));
+  await host.setGroup(join(directory, "group-link"), 4322);
+  expect([statSync(join(root, "sub/file")).gid, statSync(outside).gid]).toEqual([4322, 0]);
 });
 
 test("files are read up to a limit, and missing files give undefined", async () => {

@@ -109,7 +109,9 @@ export function createLinuxHost(options: {
     writeVolume: writeAtomicVolume,
     async setGroup(path, gid, policy) {
       const top = policy === "OnRootMismatch" ? await stat(path) : undefined;
-      if (top?.gid !== gid || (top.mode & groupMode) !== groupMode) await setGroup(path, gid);
+      if (top?.gid === gid && (top.mode & groupMode) === groupMode) return;
+      // The path of a volume may be a link. No link inside of it is followed.
+      await setGroup((await realpath(path).catch(undefinedIfMissing)) ?? path, gid);
     },
     resolveBelow,
     prepareHostPath,

@@ -1,19 +1,19 @@
-/** NFS volumes, inline and persistent. Each pod has mounts of its own, and the mount points are the only record. */
+/** NFS volumes, inline and persistent. */
 import type { NFSVolumeSource } from "../../../api/types/core.v1.ts";
-import type { KubeletHost } from "../host.ts";
+import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
-export function createNfsVolumes(host: KubeletHost, podDirectory: (podUid: string) => string): VolumePlugin {
-  const directoryOf = (podUid: string) => `${podDirectory(podUid)}/volumes/kubernetes.io~nfs`;
+export function createNfsVolumes(of: PodMountsOptions): VolumePlugin {
+  const { storage } = of.host;
+  const mounts = createPodMounts(of, "nfs");
 
   async function setUp(source: NFSVolumeSource, request: VolumeRequest): Promise<ReadyVolume> {
-    const { pod, volume, persistent, signal } = request;
-    const path = `${directoryOf(pod.metadata.uid!)}/${volume.name}`;
+    const { persistent, signal } = request;
     const readOnly = request.readOnly || source.readOnly === true;
     const options = [...(persistent?.spec?.mountOptions ?? []), ...(readOnly ? ["ro"] : [])];
-    await host.storage.makeMountPoint(path);
-    await host.storage.mountNfs({ server: source.server, path: source.path, options }, path, signal);
-    return { path, readOnly, takesGroup: false, usage: () => host.storage.remoteUsage(path) };
+    const path = await mounts.make(request);
+    await storage.mountNfs({ server: source.server, path: source.path, options }, path, signal);
+    return { path, readOnly, takesGroup: false, usage: () => storage.remoteUsage(path) };
   }
 
   return {
@@ -21,11 +21,6 @@ export function createNfsVolumes(host: KubeletHost, podDirectory: (podUid: strin
       const source = request.volume.nfs ?? request.persistent?.spec?.nfs;
       return source && setUp(source, request);
     },
-    async tearDown(podUid) {
-      const directory = directoryOf(podUid);
-      for (const name of await host.list(directory)) {
-        await host.storage.removeMountPoint(`${directory}/${name}`, directory);
-      }
-    },
+    tearDown: mounts.tearDown,
   };
 }

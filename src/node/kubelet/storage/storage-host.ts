@@ -16,6 +16,12 @@ export interface StorageHost {
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
   mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
+  /** Follows links. False for a missing path. */
+  isBlockDevice(path: string): Promise<boolean>;
+  /** Does nothing if `target` is a mount point. Never formats a device that has a signature of any kind. */
+  mountDisk(disk: Disk, target: string, signal: AbortSignal): Promise<void>;
+  /** Lets the file system that is mounted at `target` fill its device. */
+  growDisk(device: string, target: string): Promise<void>;
   /** Rejects when the file system does not answer in time. */
   remoteUsage(path: string): Promise<FileSystemUsage>;
   /** Rejects if `path` lies on a file system with a server, and that does not answer in time. */
@@ -33,6 +39,16 @@ export interface NfsShare {
   readonly path: string;
   /** As for `mount -o`. */
   readonly options: readonly string[];
+}
+
+export interface Disk {
+  readonly device: string;
+  /** Undefined: the file system that the device has; a new one is ext4. */
+  readonly fsType: string | undefined;
+  /** As for `mount -o`. */
+  readonly options: readonly string[];
+  /** Whether a blank device gets a file system. */
+  readonly mayFormat: boolean;
 }
 
 export interface LocalState {

@@ -4,11 +4,14 @@ import { errorMessage } from "../../../../lib/base/index.ts";
 import { processControl, unmountTree } from "../../../../lib/linux/edge/index.ts";
 import { PR, signals } from "../../../../lib/linux/index.ts";
 import { readFileSystem } from "../machine-usage.ts";
+import { growDisk, mountDisk } from "./disks.ts";
 import { copyLocal, prepareLocal, removeLocal } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
 
 export const operations = {
   mountNfs,
+  mountDisk,
+  growDisk,
   unmount: unmountTree,
   usage: readFileSystem,
   /** An error is an answer, too. */

@@ -13,6 +13,7 @@ import {
   unmountTree,
 } from "../../../../lib/linux/edge/index.ts";
 import { MS, S_IFIFO } from "../../../../lib/linux/index.ts";
+import type { Disk } from "../../storage/storage-host.ts";
 import { createStorageHost } from "./storage-host.ts";
 
 const isRoot = process.getuid?.() === 0;
@@ -118,6 +119,65 @@ describe.skipIf(!isRoot)("local volumes", () => {
     const copy = { from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0 };
     await expect(apart.copyLocal(copy, signal)).rejects.toThrow("ENOENT");
     expect(fs.readdirSync(join(root, "volumes"))).toEqual([]);
+  });
+});
+
+/** Undefined, with a printed reason, where the machine has no free loop device or lacks a program. */
+async function newDisk() {
+  const folder = newFolder();
+  const [image, target] = [join(folder, "image"), join(folder, "target")];
+  fs.mkdirSync(target);
+  fs.writeFileSync(image, "");
+  fs.truncateSync(image, 16 * mebibyte);
+  const hasPrograms = ["losetup", "blkid", "mkfs.ext4", "mkswap"].every((each) => Bun.which(each) !== null);
+  const attached = hasPrograms ? await run(["losetup", "--find", "--show", image]) : undefined;
+  if (attached?.code !== 0) return void console.log("disks skipped: this machine cannot make a loop device with ext4");
+  const device = attached.stdout.trim();
+  return {
+    ...{ device, folder, target },
+    mount: (more: Partial<Disk> = {}) =>
+      here.mountDisk({ device, fsType: undefined, options: [], mayFormat: true, ...more }, target, signal),
+    [Symbol.asyncDispose]: async () => void (await run(["losetup", "--detach", device])),
+  };
+}
+
+describe.skipIf(!isRoot)("disks", () => {
+  test("are formatted once, and mounted with their options", async () => {
+    await using disk = await newDisk();
+    if (disk === undefined) return;
+    const { device, folder, target } = disk;
+    const kinds = await Promise.all([device, folder, join(folder, "missing")].map(here.isBlockDevice));
+    expect(kinds).toEqual([true, false, false]);
+    await expect(disk.mount({ mayFormat: false })).rejects.toThrow("has no file system");
+    await expect(disk.mount({ fsType: "../x" })).rejects.toThrow("is no name of a file system");
+    await expect(disk.mount({ fsType: "none" })).rejects.toThrow("needs the program mkfs.none");
+    await disk.mount();
+    fs.writeFileSync(join(target, "precious"), "kept");
+    await unmountTree(target);
+    await expect(disk.mount({ fsType: "xfs" })).rejects.toThrow("the device holds ext4");
+    await disk.mount({ options: ["noexec,nodelalloc"] });
+    expect(fs.readFileSync(join(target, "precious"), "utf8")).toBe("kept");
+    const line = fs
+      .readFileSync("/proc/self/mounts", "utf8")
+      .split("\n")
+      .find((each) => each.includes(target));
+    expect(line).toMatch(/ext4 rw,noexec,.*nodelalloc/);
+  });
+
+  test("that hold something else than a file system are not formatted", async () => {
+    await using disk = await newDisk();
+    if (disk === undefined) return;
+    const partitions = Buffer.alloc(512);
+    // One entry of the type Linux, from sector 2048 on, and the signature of a master boot record.
+    partitions.writeUInt8(0x83, 450);
+    partitions.writeUInt32LE(2048, 454);
+    partitions.writeUInt32LE(2048, 458);
+    partitions.writeUInt16BE(0x55aa, 510);
+    fs.writeFileSync(disk.device, partitions);
+    await expect(disk.mount()).rejects.toThrow("holds a partition table");
+    fs.writeFileSync(disk.device, Buffer.alloc(512));
+    await run(["mkswap", disk.device]);
+    await expect(disk.mount()).rejects.toThrow("holds swap");
   });
 });
 

@@ -1,5 +1,5 @@
 /** StorageHost on Linux. Each call that a file system can hold up is made by `agent volume`, one process for each call. */
-import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
+import { mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
 import { mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "../../../../lib/linux/edge/index.ts";
 import type { StorageHost } from "../../storage/storage-host.ts";
@@ -45,6 +45,11 @@ export function createStorageHost(agentCommand?: readonly string[]): StorageHost
     async mountNfs(share, target, signal) {
       if (!(await isMounted(target))) await run("mountNfs", [share, target], { timeoutMs: mountTimeoutMs, signal });
     },
+    isBlockDevice: async (path) => (await stat(path).catch(unless("ENOENT", "ENOTDIR")))?.isBlockDevice() ?? false,
+    async mountDisk(disk, target, signal) {
+      if (!(await isMounted(target))) await run("mountDisk", [disk, target], { signal });
+    },
+    growDisk: (device, target) => run("growDisk", [device, target]),
     remoteUsage: (path) => run("usage", [path], { timeoutMs: answerTimeoutMs }),
     async checkServer(path) {
       if ((await pathsOnRemoteFileSystems([path])).length > 0)
@@ -72,7 +77,7 @@ async function removeUnmounted(path: string): Promise<void> {
 
 const unless =
   (...codes: readonly string[]) =>
-  (error: NodeJS.ErrnoException): void => {
+  (error: NodeJS.ErrnoException): undefined => {
     if (!codes.includes(error.code ?? "")) throw error;
   };
 
