@@ -39,7 +39,12 @@ export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
 export { classOfResource, deviceResources } from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
 export { withHeldResources } from "./kinds/core/v1/pod/held-resources.ts";
-export { aggregateRequests, hasPodLevelResources, qosClass } from "./kinds/core/v1/pod/resources.ts";
+export {
+  aggregateRequests,
+  hasPodLevelResources,
+  isExtendedResource,
+  qosClass,
+} from "./kinds/core/v1/pod/resources.ts";
 export {
   deviceFinalizer,
   isClaimToBeMade,

@@ -41,6 +41,7 @@ import { MirrorPods } from "./static/mirror-pods.ts";
 import { StaticPods } from "./static/static-pods.ts";
 import { measureRuntime } from "./stats/measured-runtime.ts";
 import { ProbeCounts } from "./stats/probe-metrics.ts";
+import { TerminationCounts } from "./stats/termination-metrics.ts";
 import { createReports } from "./stats/reports.ts";
 import { createStorage } from "./storage/create-storage.ts";
 import { createReferenceCache } from "./volumes/configmaps-and-secrets.ts";
@@ -147,7 +148,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
   const measured = measureRuntime(options.runtime, options.world.clock);
   const { runtime } = measured;
   const parts = createParts({ ...options, runtime, world: { ...options.world, log } });
-  const { workers, runtimeCache, pods, services, nodeAgent, devices, drivers } = parts;
+  const { workers, runtimeCache, pods, services, ownNode, nodeAgent, devices, drivers } = parts;
   let isStopped = false;
   const unsubscribe: (() => void)[] = [];
 
@@ -156,6 +157,7 @@ export function createKubelet(options: KubeletOptions): Kubelet {
     ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
     ...{
       probes: parts.probeCounts,
+      terminations: parts.terminations,
       machine: parts.machine,
       claimsOf: parts.claimsOf,
       moreMetrics: options.moreMetrics,
@@ -182,6 +184,13 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       pods.start();
       await Promise.all([nodeAgent.start(), services.synced, pods.synced]);
       if (isStopped) return;
+      unsubscribe.push(
+        ownNode.subscribe((change) => {
+          if (change.type !== "deleted")
+            nodeAgent.observe(change.object, change.type === "updated" ? change.old : undefined);
+        }),
+      );
+      ownNode.start();
       // The registration of a CSI driver changes the Node, so that must exist.
       for (const part of [parts.plugins, drivers, parts.volumePlugins.drivers]) await part.start();
       unsubscribe.push(await followPods(parts));
@@ -194,7 +203,17 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       for (const end of unsubscribe) end();
       for (const part of [parts.eviction, parts.storage, parts.images, parts.certificates, reports]) part.stop();
       for (const part of [parts.plugins, parts.volumePlugins.drivers]) part.stop();
-      for (const part of [workers, drivers, devices, parts.probes, nodeAgent, pods, services, parts.references])
+      for (const part of [
+        workers,
+        drivers,
+        devices,
+        parts.probes,
+        nodeAgent,
+        pods,
+        services,
+        ownNode,
+        parts.references,
+      ])
         part.stop();
       for (const part of [parts.staticPods, parts.mirrors, parts.shutdown]) part?.stop();
       await parts.statuses.stop();
@@ -269,6 +288,12 @@ function createParts(options: KubeletOptions) {
   const runtimeCache = createRuntimeCache(runtime);
   const fieldSelector = `spec.nodeName=${nodeName}`;
   const pods = createInformer({ world, client, resource: resourceReferences.pods, fieldSelector });
+  const ownNode = createInformer({
+    world,
+    client,
+    resource: resourceReferences.nodes,
+    fieldSelector: `metadata.name=${nodeName}`,
+  });
   const services = createInformer({ world, client, resource: resourceReferences.services });
   const onChange = (podUid: string): void => workers.get(podUid)?.referencesChanged();
   const references = createReferenceCache({ world, client, onChange });
@@ -344,10 +369,11 @@ function createParts(options: KubeletOptions) {
     defaultSeccomp: (options.seccompDefault ?? true) ? "runtimeDefault" : "unconfined",
   });
   const podsApi = new PodsApi();
+  const terminations = new TerminationCounts();
   const workers: PodWorkers = new PodWorkers({
     ...{ world, client, runtime, runtimeCache, host, events, probes, volumes, devices, images, references, statuses },
     ...{ names, podsDirectory, podDirectory, facts, startContainer },
-    ...{ logRoot, logs, features, podsApi },
+    ...{ logRoot, logs, features, podsApi, terminations },
     podsOfDrivers: () => [...devices.podUids(), ...volumePlugins.csi.podUids()],
     node: () => nodeAgent.node,
     isShuttingDown,
@@ -420,8 +446,20 @@ function createParts(options: KubeletOptions) {
   }
 
   return {
-    ...{ readHostInfo, recorder, runtimeCache, pods, services, references, drivers, devices, probes, statuses },
-    ...{ nodeAgent, workers, probeCounts, storage, eviction, certificates, images: imageCollector },
+    ...{
+      readHostInfo,
+      recorder,
+      runtimeCache,
+      pods,
+      services,
+      ownNode,
+      references,
+      drivers,
+      devices,
+      probes,
+      statuses,
+    },
+    ...{ nodeAgent, workers, probeCounts, terminations, storage, eviction, certificates, images: imageCollector },
     ...{ staticPods, mirrors, shutdown, plugins, volumePlugins, podsApi },
     async retryPulls() {
       for (const uid of await images.forgetShared()) workers.get(uid)?.imageArrived();

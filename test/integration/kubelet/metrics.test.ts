@@ -1,5 +1,7 @@
 /** What monitoring reads from a kubelet: names, types and labels of the series, and the Summary API. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import type { Pod } from "../../../src/api/types/core.v1.ts";
+import type { Kubelet } from "../../../src/node/kubelet/index.ts";
 import { parseMetrics, type Scrape } from "../../support/prometheus.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 
@@ -84,6 +86,30 @@ test("/metrics has the kubelet's own numbers", async () => {
     .get("kubelet_runtime_operations_total")
     ?.find((each) => each.labels["operation_type"] === "create_container");
   expect(created?.value).toBe(1);
+});
+
+test("/metrics counts each end of a container once, and a new kubelet begins at zero", async () => {
+  const script = () => ({ exitAfterMs: 1000, exitCode: 139 });
+  await using own = await startKubelet({ simulation: { script } });
+  const counts = async ({ api }: Pick<Kubelet, "api">) => {
+    const answer = await api.handle(new Request("https://kubelet/metrics"), apiServer);
+    const series = parseMetrics(await answer.text()).get("kubelet_terminated_containers_total") ?? [];
+    return series.map(({ labels, value }): object => ({ ...labels, value }));
+  };
+  await own.createPod("crashing", { containers: [{ name: "app", image: "busybox:1.36" }] });
+  const waitsAfter = (restarts: number) => (pod: Pod | undefined) => {
+    const [app] = pod?.status?.containerStatuses ?? [];
+    return app?.restartCount === restarts && app.state?.waiting?.reason === "CrashLoopBackOff";
+  };
+  await own.until("crashing", waitsAfter(1));
+  await own.world.advance(10_000);
+  await own.until("crashing", waitsAfter(2));
+  expect(await counts(own.kubelet)).toEqual([
+    { container_type: "container", exit_code: "139", reason: "Error", value: 3 },
+  ]);
+  const restarted = await own.restart();
+  await own.world.advance(1000);
+  expect(await counts(restarted)).toEqual([]);
 });
 
 test("/metrics/probes counts the probes of pods that exist", async () => {

@@ -1,11 +1,26 @@
-/** The status of a node that was cut off from the API server. */
+/** The status of a node after other clients have changed it. */
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { createClient } from "../../../src/api/client/index.ts";
+import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
 import { createMemoryHost } from "../../../src/node/kubelet/index.ts";
 import { createSimulatedRuntime } from "../../../src/node/runtime/index.ts";
 import { NodeAgent } from "../../../src/node/kubelet/node/node-agent.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
+import { nodeName, startKubelet } from "./harness.ts";
+
+test("an extended resource is allocatable as soon as, and as long as, it is in the capacity", async () => {
+  await using t = await startKubelet();
+  const { nodes } = resourceReferences;
+  const name = { name: nodeName };
+  const allocatable = async () => (await t.client.get(nodes, name)).status!.allocatable!;
+  const before = await allocatable();
+  for (const amount of ["4", "2", undefined]) {
+    const patch = { status: { capacity: { "example.com/dongle": amount ?? null } } };
+    await t.client.patch(nodes, name, patch, { type: "merge", subresource: "status" });
+    await t.eventually(async () => (await allocatable())["example.com/dongle"] === amount);
+  }
+  expect(await allocatable()).toEqual(before);
+});
 
 test.each([3, 10])(
   "a node that was marked as unknown while it was cut off for %i s reports Ready again",

@@ -1,9 +1,10 @@
 /** Registers the node, writes its status and renews its lease. */
-import { isReason } from "../../../api/index.ts";
+import { isReason, semanticallyEqual } from "../../../api/index.ts";
 import type { Node } from "../../../api/types/core.v1.ts";
 import type { Cancel } from "../../../lib/base/index.ts";
 import { NodeLease, type NodeLeaseOptions } from "./node-lease.ts";
 import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
+import { allocatableOf } from "./node-status.ts";
 
 export interface NodeAgentOptions extends NodeObjectOptions, Pick<NodeLeaseOptions, "onHeartbeat"> {
   readonly leasePeriodMs: number;
@@ -73,6 +74,14 @@ export class NodeAgent {
     }
     this.#isRefreshing = false;
     this.#after("status", this.#options.statusPeriodMs, () => void this.refresh());
+  }
+
+  /** Takes each version of the Node from a watch, and answers a new capacity with what is allocatable of it. */
+  observe({ status }: Node, old: Node | undefined): void {
+    if (old && semanticallyEqual(status?.capacity, old.status?.capacity)) return;
+    if (semanticallyEqual(allocatableOf(status), status?.allocatable ?? {})) return;
+    this.#object.invalidate();
+    void this.refresh();
   }
 
   stop(): void {

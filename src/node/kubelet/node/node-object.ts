@@ -17,6 +17,7 @@ export class NodeObject {
   readonly #options: NodeObjectOptions;
   #node: Node | undefined;
   #writtenMs = Number.NEGATIVE_INFINITY;
+  #isStale = false;
 
   constructor(options: NodeObjectOptions) {
     this.#options = options;
@@ -54,6 +55,7 @@ export class NodeObject {
   async writeStatus(given?: NodeFacts): Promise<boolean> {
     const { world, client, statusPeriodMs } = this.#options;
     const facts = given ?? (await this.#options.facts());
+    if (this.#isStale) await this.#read(facts);
     const node = this.#node!;
     const status = nodeStatus(facts, node.status, world.clock.now());
     const isDue = world.clock.monotonicMs() - this.#writtenMs >= statusPeriodMs;
@@ -65,9 +67,25 @@ export class NodeObject {
       return true;
     } catch (error) {
       if (!isReason(error, "Conflict")) throw error;
-      this.#node = await client.get(resourceReferences.nodes, { name: facts.nodeName });
+      await this.#read(facts);
       return false;
     }
+  }
+
+  async #read({ nodeName }: NodeFacts): Promise<void> {
+    // A change during the request asks for another one.
+    this.#isStale = false;
+    try {
+      this.#node = await this.#options.client.get(resourceReferences.nodes, { name: nodeName });
+    } catch (error) {
+      this.#isStale = true;
+      throw error;
+    }
+  }
+
+  /** Another client has changed the object. The next `writeStatus` reads it first. */
+  invalidate(): void {
+    this.#isStale = true;
   }
 
   /** The next `writeStatus` writes, changed or not. */

@@ -1,5 +1,5 @@
 /** The labels and the status of this machine's Node object. Pure. */
-import { formatTime } from "../../../api/index.ts";
+import { formatTime, isExtendedResource } from "../../../api/index.ts";
 import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "../../../api/types/core.v1.ts";
 import type { ImageStatus, RuntimeVersion } from "../../runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
@@ -51,9 +51,8 @@ export function nodeStatus(facts: NodeFacts, previous: NodeStatus | undefined, n
   const { userNamespaces, recursiveReadOnlyMounts, supplementalGroupsPolicy } = runtimeVersion;
   return {
     ...previous,
-    // Other clients add extended resources to the status.
     capacity: { ...previous?.capacity, ...facts.capacity },
-    allocatable: { ...previous?.allocatable, ...facts.allocatable },
+    allocatable: { ...allocatableOf(previous), ...facts.allocatable },
     addresses: facts.addresses.map((each) => ({ ...each })),
     daemonEndpoints: { kubeletEndpoint: { Port: facts.kubeletPort } },
     nodeInfo: {
@@ -75,6 +74,14 @@ export function nodeStatus(facts: NodeFacts, previous: NodeStatus | undefined, n
     volumesInUse: [...(facts.volumesInUse ?? [])],
     conditions: conditionsOf(facts, previous?.conditions ?? [], nowMs),
   };
+}
+
+/** Other clients add extended resources to the capacity, and remove them. All of such a resource is allocatable. */
+export function allocatableOf({ capacity = {}, allocatable = {} }: NodeStatus = {}): Record<string, string> {
+  return Object.fromEntries([
+    ...Object.entries(allocatable).filter(([name]) => !isExtendedResource(name)),
+    ...Object.entries(capacity).filter(([name]) => isExtendedResource(name)),
+  ]);
 }
 
 function imagesOf(images: readonly ImageStatus[]): ContainerImage[] {

@@ -33,6 +33,7 @@ export interface PodWorkersOptions extends Omit<
   /** Static pods have no API object for their status, and none to delete. */
   readonly staticPods: { report(pod: Pod, status: PodStatus): void; removed(podUid: string): void };
   readonly podsApi: { set(pod: Pod, status: PodStatus): void; delete(podUid: string): void };
+  readonly terminations: { follow(first: PodStatus | undefined): (status: PodStatus) => void };
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
   /** Uids of the pods for which drivers have prepared or mounted something. */
@@ -134,14 +135,16 @@ export class PodWorkers {
   }
 
   #add(pod: Pod, sizes?: SavedSizes): PodWorker {
-    const { statuses, staticPods, podsApi } = this.#options;
+    const { statuses, staticPods, podsApi, terminations } = this.#options;
     const isStatic = isStaticPod(pod);
+    const countTerminations = terminations.follow(pod.status);
     podsApi.set(pod, pod.status ?? { phase: "Pending" });
     const worker = new PodWorker(
       {
         ...this.#options,
         runtimeHandlerOf: (each) => this.#runtimeHandlerOf(each),
         report(reported, status) {
+          countTerminations(status);
           podsApi.set(reported, status);
           if (isStatic) staticPods.report(reported, status);
           else statuses.set(reported, status);

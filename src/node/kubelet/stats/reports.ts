@@ -8,6 +8,7 @@ import type { ProbeCounts } from "./probe-metrics.ts";
 import { formatResourceMetrics, scrapeErrors } from "./resource-metrics.ts";
 import { createSampler, type SamplerOptions } from "./sampler.ts";
 import { summaryOf } from "./summary.ts";
+import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
 
 export interface Reports {
@@ -22,12 +23,13 @@ export interface ReportsOptions extends Omit<SamplerOptions, "runtime"> {
   readonly version: string;
   readonly measured: MeasuredRuntime;
   readonly probes: ProbeCounts;
+  readonly terminations: TerminationCounts;
   readonly pods: () => Iterable<Pod>;
   readonly moreMetrics?: (() => Promise<string>) | undefined;
 }
 
 export function createReports(options: ReportsOptions): Reports {
-  const { world, nodeName, version, measured, probes } = options;
+  const { world, nodeName, version, measured, probes, terminations } = options;
   const { runtime } = measured;
   const sampler = createSampler({ ...options, runtime });
   const history = new UsageHistory();
@@ -44,7 +46,7 @@ export function createReports(options: ReportsOptions): Reports {
         const sample = await sampler.current();
         const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
         const own = formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample });
-        return own + measured.formatMetrics() + ((await options.moreMetrics?.()) ?? "");
+        return own + terminations.format() + measured.formatMetrics() + ((await options.moreMetrics?.()) ?? "");
       },
       cadvisor: async () => formatCadvisorMetrics(await sampler.current()),
       probes: async () => probes.format(options.pods()),

@@ -68,7 +68,7 @@ const hugePagesPrefix = "hugepages-";
 export const isHugePages = (name: string): boolean => name.startsWith(hugePagesPrefix);
 export const isNativeResource = (name: string): boolean => !name.includes("/") || name.includes("kubernetes.io/");
 /** Extended resources such as `nvidia.com/gpu`: whole units, without overcommitment. */
-const isExtendedResource = (name: string): boolean =>
+export const isExtendedResource = (name: string): boolean =>
   !isNativeResource(name) && !name.startsWith("requests.") && checkQualifiedName(`requests.${name}`).length === 0;
 export const isOvercommitAllowed = (name: string): boolean => isNativeResource(name) && !isHugePages(name);
 

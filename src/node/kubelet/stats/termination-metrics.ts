@@ -1,0 +1,50 @@
+/** How many containers have ended, by exit code and reason. Pure. */
+import type { PodStatus } from "../../../api/types/core.v1.ts";
+import { formatFamily, formatLabels } from "../../../lib/base/index.ts";
+
+const types = {
+  initContainerStatuses: "init_container",
+  containerStatuses: "container",
+  ephemeralContainerStatuses: "ephemeral_container",
+} as const;
+
+export class TerminationCounts {
+  /** By labels. */
+  readonly #counts = new Map<string, number>();
+
+  /** Returns the function that gets each later status of one pod. The ends in `first` are those of an earlier kubelet. */
+  follow(first: PodStatus = {}): (status: PodStatus) => void {
+    /** By name: the ids of the last two ends. After a back-off, a status shows the end before the last one again. */
+    const known = new Map<string, readonly (string | undefined)[]>();
+    const newEnds = (status: PodStatus) =>
+      endsOf(status).filter(({ name, containerID }) => {
+        const ids = known.get(name) ?? [];
+        if (ids.includes(containerID)) return false;
+        known.set(name, [...ids.slice(-1), containerID]);
+        return true;
+      });
+    newEnds(first);
+    return (status) => {
+      for (const { type, exitCode, reason = "" } of newEnds(status)) {
+        const labels = formatLabels({ container_type: type, exit_code: String(exitCode), reason });
+        this.#counts.set(labels, (this.#counts.get(labels) ?? 0) + 1);
+      }
+    };
+  }
+
+  format(): string {
+    return formatFamily(
+      { name: "kubelet_terminated_containers_total", type: "counter", help: "Containers that have ended" },
+      [...this.#counts].map(([labels, value]) => ({ labels, value })),
+    );
+  }
+}
+
+/** The older end of a container first. A container that waits for its restart shows its end only in `lastState`. */
+function endsOf(status: PodStatus) {
+  return Object.entries(types).flatMap(([field, type]) =>
+    (status[field as keyof typeof types] ?? []).flatMap(({ name, state, lastState }) =>
+      [lastState?.terminated, state?.terminated].flatMap((end) => (end ? [{ ...end, name, type }] : [])),
+    ),
+  );
+}
