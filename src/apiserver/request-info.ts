@@ -78,9 +78,9 @@ function resourceVerb(of: { method: string; url: URL; name: string; isLegacyWatc
   return of.isLegacyWatch ? "watch" : "get";
 }
 
-/** Query booleans as upstream reads them: present without value is true. */
+/** Query booleans as upstream reads them: all values but `0` and `false` are true. Python sends `True` and `False`. */
 export function isTrue(value: string | null): boolean {
-  return value === "" || value === "1" || value === "true" || value === "True" || value === "TRUE";
+  return value !== null && value !== "0" && value.toLowerCase() !== "false";
 }
 
 /** A decoded part can contain a slash. It must not, since parts become store keys and paths of other servers. */

@@ -152,6 +152,21 @@ describe("log", () => {
     });
   });
 
+  test("reads booleans as Python writes them", async () => {
+    const { text } = await api.call("GET", `${pods}/app/log?timestamps=True&previous=1&follow=False`);
+    expect(text).toEndWith("?previous=true&timestamps=true\n");
+  });
+
+  test.each([
+    ["tailLines=-1", 422],
+    ["limitBytes=0", 422],
+    ["sinceSeconds=1&sinceTime=2026-01-01T00:00:00Z", 422],
+    ["tailLines=many", 400],
+    ["sinceTime=yesterday", 400],
+  ])("refuses %s", async (query, code) => {
+    expect((await api.call("GET", `${pods}/app/log?${query}`)).code).toBe(code);
+  });
+
   test("follows new lines", async () => {
     const request = new Request(`https://api.test${pods}/app/log?follow=true`);
     const response = await api.server.handle(request, { username: "admin", groups: ["system:masters"] });

@@ -343,6 +343,13 @@ describe("delete", () => {
     expect((await api.call("GET", `${configMaps}/a`)).code).toBe(404);
   });
 
+  test("orphanDependents=True, as Python writes it, keeps the dependents", async () => {
+    await using api = await startServer();
+    await api.call("POST", deployments, deployment("web"));
+    const { body } = await api.call("DELETE", `${deployments}/web?orphanDependents=True`);
+    expect(body.metadata.finalizers).toEqual(["orphan"]);
+  });
+
   test.each([
     ["Foreground", "foregroundDeletion"],
     ["Orphan", "orphan"],

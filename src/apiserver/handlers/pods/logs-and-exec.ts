@@ -5,34 +5,20 @@ import type { RequestContext } from "../../context.ts";
 import { readText } from "../../outbound/exchange.ts";
 import { isTrue } from "../../request-info.ts";
 import { kubeletOn, reachKubelet } from "./kubelet-target.ts";
+import { logQueryOf } from "./log-options.ts";
 import { admitOwnKind, type ResourceRequest } from "../request.ts";
-
-const logParameters = [
-  "follow",
-  "previous",
-  "timestamps",
-  "tailLines",
-  "sinceSeconds",
-  "sinceTime",
-  "limitBytes",
-  "stream",
-];
 
 export async function handleLog(request: ResourceRequest): Promise<Response> {
   const { parts, context, info } = request;
   if (info.verb !== "get")
     throw methodNotAllowed({ group: "", resource: "pods" }, context.request.method.toLowerCase());
-  const pod = await podOf(request);
   const parameters = context.url.searchParams;
+  const query = logQueryOf(parameters, info.name);
+  const pod = await podOf(request);
   const container = containerOf(pod, parameters.get("container") ?? "");
   // A pod without a node has no logs.
   if (!pod.spec?.nodeName) return new Response("", { headers: { "content-type": "text/plain" } });
   const target = await kubeletOn(request.parts, pod.spec!.nodeName!);
-  const query = new URLSearchParams();
-  for (const name of logParameters) {
-    const value = parameters.get(name);
-    if (value !== null) query.set(name, value);
-  }
   const path = `/containerLogs/${encodeURIComponent(info.namespace)}/${encodeURIComponent(info.name)}/${encodeURIComponent(container)}`;
   const answer = await reachKubelet(target, () =>
     parts.kubelet.request(target, `${path}?${query}`, { signal: context.request.signal }),

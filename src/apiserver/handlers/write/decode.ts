@@ -14,6 +14,7 @@ import {
 import type { DeleteOptions } from "../../../api/types/meta.v1.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
 import { addWarning, parametersOf, type RequestContext } from "../../context.ts";
+import { isTrue } from "../../request-info.ts";
 
 export type FieldValidation = "Ignore" | "Warn" | "Strict";
 
@@ -97,8 +98,8 @@ export async function decodeDeleteOptions(context: RequestContext): Promise<Dele
   if (options.gracePeriodSeconds === undefined && grace !== null) options.gracePeriodSeconds = Number(grace);
   options.propagationPolicy ??= parameters.get("propagationPolicy") ?? undefined;
   const orphan = parameters.get("orphanDependents");
-  if (options.orphanDependents === undefined && orphan !== null) options.orphanDependents = orphan === "true";
-  if (parameters.get(unsafeOption) === "true") options[unsafeOption] = true;
+  if (options.orphanDependents === undefined && orphan !== null) options.orphanDependents = isTrue(orphan);
+  if (isTrue(parameters.get(unsafeOption))) options[unsafeOption] = true;
   if (parameters.has("dryRun")) options.dryRun = [...(options.dryRun ?? []), ...parameters.getAll("dryRun")];
   return options;
 }
