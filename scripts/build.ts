@@ -32,6 +32,8 @@ async function compile(path: string, flags: readonly string[]): Promise<void> {
     "--minify-whitespace",
     "--no-compile-autoload-dotenv",
     "--no-compile-autoload-bunfig",
+    // Bun's 16 KiB are too few for long label selectors, and for tokens that list many groups.
+    "--compile-exec-argv=--max-http-header-size=65536",
     `--define=KUBUN_VERSION=${JSON.stringify(version)}`,
     `--define=KUBUN_COMMIT=${JSON.stringify(await commit())}`,
     `--asset=${sitesFolder}`,
