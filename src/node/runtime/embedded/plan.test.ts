@@ -254,6 +254,12 @@ describe("users", () => {
     expect(resolve({ runAsUserName: "app" })).toMatchObject({ uid: 1000, groups: [1001, 2000] });
   });
 
+  test("no number becomes root", () => {
+    expect(resolve({ runAsUser: 1000, passwd: "1000:x:0:0::/:/bin/sh" }).uid).toBe(1000);
+    for (const imageUser of ["4294967295", "4294967296"])
+      expect(() => resolve({ imageUser })).toThrow("unable to find");
+  });
+
   test("unknown names are errors", () => {
     expect(() => resolve({ imageUser: "ghost" })).toThrow(
       "unable to find user ghost: no matching entries in passwd file",

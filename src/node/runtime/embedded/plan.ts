@@ -382,6 +382,11 @@ function mountCgroups(layout: CgroupLayout | undefined, flags: number): Step[] {
     ...[...hierarchies.values()].flatMap((controllers) =>
       mountAt(`${target}/${controllers.join(",")}`, "cgroup", flags, controllers.join(",")),
     ),
+    // Without it, Java ignores all limits. EBUSY: it shares a hierarchy with other controllers.
+    ...(layout.hasCpuset ? mountAt(`${target}/cpuset`, "cgroup", flags, "cpuset") : []).map((each) => ({
+      ...each,
+      tolerate: ["EEXIST", "EBUSY"] as const,
+    })),
     // Programs look for a controller under its own name, also where several share a hierarchy.
     ...[...hierarchies.values()]
       .filter((controllers) => controllers.length > 1)

@@ -53,21 +53,21 @@ export function resolveUser(request: UserRequest): ResolvedUser {
 }
 
 function findUser(users: readonly PasswdEntry[], wanted: string): PasswdEntry | undefined {
-  const byName = users.find((user) => user.name === wanted);
-  if (byName || !isId(wanted)) return byName;
-  return users.find((user) => user.uid === Number(wanted));
+  // A number is never a name: `runAsUser: 1000` must not become root by a line `1000:x:0:0` of the image.
+  return users.find((user) => (isId(wanted) ? user.uid === Number(wanted) : user.name === wanted));
 }
 
 function findGroup(groups: readonly { name: string; gid: number }[], wanted: string): number | undefined {
   if (wanted === "") return undefined;
+  if (isId(wanted)) return Number(wanted);
   const byName = groups.find((group) => group.name === wanted);
   if (byName) return byName.gid;
-  if (isId(wanted)) return Number(wanted);
   throw new RangeError(`unable to find group ${wanted}: no matching entries in group file`);
 }
 
 function isId(text: string): boolean {
-  return /^\d{1,10}$/.test(text);
+  // The kernel takes 32 bits of an id, so a larger one could become root. The largest one means "no change".
+  return /^\d{1,10}$/.test(text) && Number(text) < 2 ** 32 - 1;
 }
 
 function parsePasswd(text: string): PasswdEntry[] {

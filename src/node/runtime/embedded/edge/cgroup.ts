@@ -15,6 +15,8 @@ export interface CgroupLayout {
   readonly version: 1 | 2;
   /** Mount point of each v1 controller, or of the unified hierarchy under the name `unified`. */
   readonly mounts: Readonly<Record<string, string>>;
+  /** Version 1 has a hierarchy `cpuset`. Containers see it, but get no group in it. */
+  readonly hasCpuset?: boolean;
 }
 
 /** v1 controllers that a container joins; those that are not mounted are left out. */
@@ -24,6 +26,7 @@ const v2Controllers = ["cpu", "memory", "pids", "io", "hugetlb"];
 export function detectCgroups(mountInfo = readFileSync("/proc/self/mountinfo", "utf8")): CgroupLayout | undefined {
   const v1: Record<string, string> = {};
   let unified: string | undefined;
+  let hasCpuset = false;
   for (const line of mountInfo.split("\n")) {
     const [before = "", after = ""] = line.split(" - ");
     const mountPoint = before.split(" ")[4];
@@ -32,10 +35,11 @@ export function detectCgroups(mountInfo = readFileSync("/proc/self/mountinfo", "
     if (type === "cgroup2") unified ??= mountPoint;
     if (type !== "cgroup") continue;
     for (const option of options.split(",")) {
+      hasCpuset ||= option === "cpuset";
       if (v1Controllers.includes(option)) v1[option] ??= mountPoint;
     }
   }
-  if (Object.keys(v1).length > 0) return { version: 1, mounts: v1 };
+  if (Object.keys(v1).length > 0) return { version: 1, mounts: v1, ...(hasCpuset && { hasCpuset }) };
   if (unified === undefined) return undefined;
   return { version: 2, mounts: { unified } };
 }

@@ -130,3 +130,8 @@ check("with the network of the node, a container has its name everywhere", async
   const { stdout } = await runtime.exec(containerId, { command, tty: false, stdin: false });
   expect(await new Response(stdout).text()).toBe(`${hostname()}\n`.repeat(3));
 });
+
+check("with control groups of version 1, a container sees those that Java needs", async ({ output }) => {
+  if (!existsSync("/sys/fs/cgroup/cpuset/cpuset.cpus")) return;
+  expect(await output({ command: ["cat", "/sys/fs/cgroup/cpuset/cpuset.cpus"] })).toMatch(/^\d/);
+});

@@ -14,8 +14,8 @@ export function hostDevices(): readonly DeviceNode[] {
       if (directory === "/dev" && left.has(entry.name)) continue;
       if (entry.isDirectory()) visit(path);
       else if (entry.isCharacterDevice() || entry.isBlockDevice()) {
-        const { mode, rdev } = statSync(path);
-        found.push({ path, mode, device: rdev });
+        const { mode, rdev, uid, gid } = statSync(path);
+        found.push({ path, mode, device: rdev, ...((uid !== 0 || gid !== 0) && { owner: { uid, gid } }) });
       }
     }
   };

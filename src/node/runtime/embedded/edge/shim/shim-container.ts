@@ -541,7 +541,7 @@ function exitCodeOfFailure({ cause }: RuntimeError): number {
 }
 
 /** Such as /dev/null over a file of the image, or /dev/urandom in the place of /dev/random. */
-const isHostDevice = ({ hostPath }: Mount): boolean => hostPath.startsWith("/dev/");
+const isHostDevice = ({ hostPath }: Mount): boolean => `${hostPath}/`.startsWith("/dev/");
 
 function cloneSource({ hostPath, isResolved }: Mount, attributes: MountAttributes): number {
   if (isResolved !== true) return cloneMountTree(hostPath, attributes);
