@@ -32,8 +32,8 @@ export interface KubeletHost {
   removeTree(path: string): Promise<void>;
   /** What a tree takes on the disk. `pauseMs`: idle time after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
-  /** With `pageBytes`, a hugetlbfs. Idempotent. */
-  mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<void>;
+  /** With `pageBytes`, a hugetlbfs. Resolves with false if it is mounted already. */
+  mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<boolean>;
   /**
    * Replaces the files of a volume atomically: `..data` is a symlink to a new directory, replaced by a rename, and each
    * file of the volume is a symlink through it. Does nothing if contents and modes are unchanged.

@@ -166,6 +166,7 @@ export function createMemoryHost(options: { readonly machine?: Machine; readonly
     },
     async mountTmpfs(path) {
       directories.add(path);
+      return true;
     },
     async writeVolume(directory, content) {
       volumes.set(directory, content);

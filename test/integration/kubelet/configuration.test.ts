@@ -106,6 +106,21 @@ describe("configuration", () => {
       `container has runAsNonRoot and image will run as root (pod: "p_default(${pod.metadata.uid})", container: app)`,
     );
   });
+
+  test("takes no key from a prototype, and cuts no value", async () => {
+    await using t = await startKubelet();
+    const data = { marked: Buffer.from("\ufeffa").toString("base64"), binary: btoa("a\0b") };
+    await t.client.create(resourceReferences.secrets, { metadata: { name: "s", namespace: "default" }, data });
+    const env = (...keys: string[]) =>
+      keys.map((key) => ({ name: key, valueFrom: { secretKeyRef: { name: "s", key, optional: true } } }));
+    await t.createPod("p", { containers: [container("app", { env: env("marked", "valueOf") })] });
+    await t.until("p", isReady);
+    const own = (await configOf(t)).env.filter(({ name }) => !name.startsWith("KUBERNETES_"));
+    expect(own).toEqual([{ name: "marked", value: "\ufeffa" }]);
+    await t.createPod("q", { containers: [container("app", { env: env("binary") })] });
+    const pod = await t.until("q", (each) => waitingReason(each) === "CreateContainerConfigError");
+    expect(statusOf(pod, "app")!.state!.waiting!.message).toContain('"binary": value contains a null byte');
+  });
 });
 
 describe("volumes", () => {

@@ -169,18 +169,24 @@ test.skipIf(!canRun)("configuration, volumes, names and user reach the container
   expect(pod.status!.containerStatuses![0]!.state!.terminated!.message).toBe("bye\n");
 });
 
-test.skipIf(!canRun)("a changed ConfigMap changes the files of a running container", async () => {
+test.skipIf(!canRun)("a changed ConfigMap changes its files in a running container, and no others", async () => {
   const configMap = await client.create(resourceReferences.configMaps, {
     metadata: { name: "live", namespace: "default" },
     data: { value: "old" },
   });
+  const volumeMounts = ["scratch", "config"].map((name) => ({ name, mountPath: `/${name}` }));
+  const script = `while [ $(cat /config/value) = old ]; do sleep 0.05; done
+    echo seen $(stat -c %a /scratch/key /scratch); sleep 1000`;
   await create("live", {
-    volumes: [{ name: "config", configMap: { name: "live" } }],
-    containers: [
-      shell("while [ $(cat /config/value) = old ]; do sleep 0.05; done; echo seen; sleep 1000", {
-        volumeMounts: [{ name: "config", mountPath: "/config" }],
-      }),
+    securityContext: { fsGroup: 4000 },
+    volumes: [
+      { name: "scratch", emptyDir: {} },
+      { name: "config", configMap: { name: "live" } },
     ],
+    initContainers: [
+      shell("touch /scratch/key; chmod 600 /scratch/key; chmod 00700 /scratch", { name: "init", volumeMounts }),
+    ],
+    containers: [shell(script, { volumeMounts })],
   });
   await phase("live", "Running");
   await client.update(resourceReferences.configMaps, { ...configMap, data: { value: "new" } });
@@ -189,7 +195,7 @@ test.skipIf(!canRun)("a changed ConfigMap changes the files of a running contain
     apiServer,
   );
   const reader = response.body!.getReader();
-  expect(new TextDecoder().decode((await reader.read()).value)).toBe("seen\n");
+  expect(new TextDecoder().decode((await reader.read()).value)).toMatch(/^seen 600 2?700\n$/);
   await reader.cancel();
 });
 

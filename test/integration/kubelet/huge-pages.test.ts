@@ -19,7 +19,7 @@ const volumes = [{ name: "pages", emptyDir: { medium: "HugePages" } }];
 test("pods get the huge pages that they ask for, and no others", async () => {
   const host = createMemoryHost({ machine: { ...testMachine, memoryBytes: 1024 * mebibyte, hugePages } });
   const mounted: object[] = [];
-  host.mountTmpfs = async (_path, options) => void mounted.push(options);
+  host.mountTmpfs = async (_path, options) => mounted.push(options) > 0;
   const limits: unknown[] = [];
   const script = ({ resources }: ContainerConfig) => (limits.push(resources.hugePages), {});
   await using node = await startKubelet({ host, simulation: { script } });

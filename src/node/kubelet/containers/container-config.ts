@@ -74,7 +74,7 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     podName: pod.metadata.name!,
     podUid: pod.metadata.uid!,
     attempt,
-    hostname: spec.setHostnameAsFQDN ? (fqdnOf(pod, names) ?? hostnameOf(pod)) : hostnameOf(pod),
+    hostname: kernelHostnameOf(pod, names),
     dns: dnsConfigOf(pod, names, machineDns),
     portMappings,
     labels: { ...pod.metadata.labels, ...podLabels(pod) },
@@ -92,6 +92,17 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     isFenced: fenceAfterMs(pod) !== undefined,
     logDirectory: podLogDirectory(logRoot, pod),
   };
+}
+
+const kernelHostnameMax = 64;
+
+function kernelHostnameOf(pod: Pod, names: ClusterNames): string {
+  const fqdn = specOf(pod).setHostnameAsFQDN ? fqdnOf(pod, names) : undefined;
+  if (fqdn === undefined || fqdn.length <= kernelHostnameMax) return fqdn ?? hostnameOf(pod);
+  throw new Error(
+    `failed to construct FQDN from pod hostname and cluster domain, FQDN ${fqdn} is too long ` +
+      `(${kernelHostnameMax} characters is the max, ${fqdn.length} characters requested)`,
+  );
 }
 
 /** A BestEffort pod cannot be resized. */
@@ -254,15 +265,21 @@ const seccompOf = ({ type }: SeccompProfile): ContainerSecurity["seccomp"] =>
 
 const bareCapability = (name: string): string => name.toUpperCase().replace(/^CAP_/, "");
 
-function verifyNonRoot(pod: Pod, container: Container, runAsUser: number | undefined, image: ImageStatus): void {
+export function verifyNonRoot(
+  pod: Pod,
+  container: Container,
+  runAsUser: number | undefined,
+  image: Pick<ImageStatus, "user">,
+): void {
   const where = `(pod: ${JSON.stringify(describePod(pod))}, container: ${container.name})`;
   if (runAsUser === 0) throw new ContainerConfigError(`container's runAsUser breaks non-root policy ${where}`);
   if (runAsUser !== undefined) return;
   const user = image.user.split(":")[0]!;
-  if (user === "" || user === "0" || user === "root") {
+  if (/^(0*|root)$/.test(user)) {
     throw new ContainerConfigError(`container has runAsNonRoot and image will run as root ${where}`);
   }
-  if (/^\d+$/.test(user)) return;
+  // Runtimes cut larger ids to 32 bits.
+  if (/^\d+$/.test(user) && Number(user) < 2 ** 31) return;
   throw new ContainerConfigError(
     `container has runAsNonRoot and image has non-numeric user (${user}), cannot verify user is non-root ${where}`,
   );

@@ -43,6 +43,9 @@ export function environmentOf(input: EnvironmentInput): readonly EnvironmentVari
     } else result.set(variable.name, expander.expand(variable.value ?? "", lookup));
   }
   for (const [name, value] of serviceVariables) if (!result.has(name)) result.set(name, value);
+  // The process would get only the part before it.
+  const [broken] = [...result].find(([, value]) => value.includes("\0")) ?? [];
+  if (broken) throw new ContainerConfigError(`invalid environment variable "${broken}": value contains a null byte`);
   return [...result].map(([name, value]) => ({ name, value }));
 }
 
@@ -78,14 +81,14 @@ function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefine
     const { name, key, optional } = configMapKeyRef;
     const configMap = references.configMap(name!);
     if (!configMap) return optionalOr(optional, missing(pod, "configmap", name!));
-    const value = configMap.data?.[key];
+    const value = valueAt(configMap.data, key);
     return value ?? optionalOr(optional, keyNotFound(pod, key, "ConfigMap", name!));
   }
   if (secretKeyRef) {
     const { name, key, optional } = secretKeyRef;
     const secret = references.secret(name!);
     if (!secret) return optionalOr(optional, missing(pod, "secret", name!));
-    const value = secret.data?.[key];
+    const value = valueAt(secret.data, key);
     return value === undefined ? optionalOr(optional, keyNotFound(pod, key, "Secret", name!)) : decodeText(value);
   }
   if (fileKeyRef) {
@@ -95,6 +98,10 @@ function valueFrom(input: EnvironmentInput, variable: EnvVar): string | undefine
   }
   throw new ContainerConfigError(`unsupported source of environment variable ${variable.name}`);
 }
+
+/** `constructor` is a valid key, too. */
+const valueAt = (data: Readonly<Record<string, string>> = {}, key: string): string | undefined =>
+  Object.hasOwn(data, key) ? data[key] : undefined;
 
 function optionalOr(optional: boolean | undefined, error: ContainerConfigError): undefined {
   if (!optional) throw error;
@@ -107,7 +114,8 @@ const missing = (_pod: Pod, resource: string, name: string): ContainerConfigErro
 const keyNotFound = (pod: Pod, key: string, kind: string, name: string): ContainerConfigError =>
   new ContainerConfigError(`couldn't find key ${key} in ${kind} ${pod.metadata.namespace}/${name}`);
 
-export const decodeText = (base64: string): string => new TextDecoder().decode(decodeBase64(base64));
+export const decodeText = (base64: string): string =>
+  new TextDecoder("utf-8", { ignoreBOM: true }).decode(decodeBase64(base64));
 
 export const decodeBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
 

@@ -100,11 +100,12 @@ export function createLinuxHost(options: {
     },
     diskUsage: measureDiskUsage,
     async mountTmpfs(path, { sizeBytes, pageBytes }) {
-      if ((await mountPointsBelow(path)).length > 0) return;
+      if ((await mountPointsBelow(path)).length > 0) return false;
       const data = ["mode=777", sizeBytes > 0 && `size=${sizeBytes}`, pageBytes && `pagesize=${pageBytes}`];
       const type = pageBytes ? "hugetlbfs" : "tmpfs";
       mount({ source: type, target: path, type, data: data.filter(Boolean).join() });
       await chmod(path, 0o777);
+      return true;
     },
     writeVolume: writeAtomicVolume,
     async setGroup(path, gid, policy) {

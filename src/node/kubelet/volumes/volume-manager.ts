@@ -1,6 +1,7 @@
 /** The volumes of this node's pods: set up before containers start, kept current, removed with the pod. */
+import { basename, dirname } from "node:path/posix";
 import type { Client } from "../../../api/client/index.ts";
-import type { Container, Pod, Volume } from "../../../api/types/core.v1.ts";
+import type { Container, EmptyDirVolumeSource, Pod, Volume } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
 import type { DeviceMapping, Mount, RuntimeVersion } from "../../runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
@@ -62,15 +63,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     if (volume.image) return;
     const path = directoryOf(pod, volume);
     if (volume.hostPath) return host.prepareHostPath(volume.hostPath.path!, volume.hostPath.type ?? "");
-    if (volume.emptyDir) {
-      const { medium, sizeLimit } = volume.emptyDir;
-      await host.makeDirectory(path, 0o777);
-      if (medium === "Memory") await host.mountTmpfs(path, { sizeBytes: tmpfsBytes(pod, sizeLimit) });
-      if (medium?.startsWith("HugePages")) {
-        await host.mountTmpfs(path, { sizeBytes: units(sizeLimit), pageBytes: pageBytesOf(pod, medium) });
-      }
-      return setGroup(pod, path);
-    }
+    if (volume.emptyDir) return setUpEmptyDir(pod, volume.emptyDir, path);
     if (isContentVolume(volume)) {
       const { namespace, uid } = pod.metadata;
       const input = { pod, references: references.in(namespace!), facts, tokens: tokens.of(uid!), certificates };
@@ -81,9 +74,21 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     throw new Error(`volume type ${type} is not supported by this node`);
   }
 
-  async function setGroup(pod: Pod, path: string): Promise<void> {
+  /** Only a new volume gets mode and group. After that, they are the business of the containers. */
+  async function setUpEmptyDir(pod: Pod, { medium, sizeLimit }: EmptyDirVolumeSource, path: string): Promise<void> {
+    const marker = `${path}.ready`;
+    const names = await host.list(dirname(path));
+    const isReady = [path, marker].every((each) => names.includes(basename(each)));
+    if (!isReady) await host.makeDirectory(path, 0o777);
+    const size = medium?.startsWith("HugePages")
+      ? { sizeBytes: units(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
+      : { sizeBytes: tmpfsBytes(pod, sizeLimit) };
+    // A restart of the machine leaves the marker, but no mount.
+    const isNewMount = isInMemory(medium) && (await host.mountTmpfs(path, size));
+    if (isReady && !isNewMount) return;
     const { fsGroup } = specOf(pod).securityContext ?? {};
     if (fsGroup !== undefined) await host.setGroup(path, fsGroup);
+    await host.writeFile(marker, "", 0o600);
   }
 
   return {
@@ -125,6 +130,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       }),
   };
 }
+
+const isInMemory = (medium = ""): boolean => medium === "Memory" || medium.startsWith("HugePages");
 
 /** The files count as memory of the pod, so its limit is theirs, too. 0: the kernel's default. */
 function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
