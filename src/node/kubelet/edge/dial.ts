@@ -1,6 +1,6 @@
 /** Outgoing connections of probes and hooks. Error messages are worded as in upstream. */
 import { connect as connectHttp2, constants } from "node:http2";
-import { request as requestHttp } from "node:http";
+import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { connect } from "node:net";
 import { joinHostPort } from "../../../lib/base/index.ts";
@@ -18,7 +18,9 @@ export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<
     const outgoing = (isTls ? requestHttps : requestHttp)(url, {
       method: "GET",
       agent: false,
-      headers: Object.fromEntries([["Connection", "close"], ...headers.map(({ name, value }) => [name, value])]),
+      headers: { Connection: "close", ...groupedHeaders(headers) },
+      // Servers in a line of shell end their lines without CR, which upstream accepts. No other message follows this one.
+      insecureHTTPParser: true,
       // A probe tests whether the server works, not its identity.
       ...(isTls ? { rejectUnauthorized: false } : {}),
     });
@@ -30,8 +32,13 @@ export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<
       clearTimeout(timer);
       done();
     };
-    outgoing.on("error", (error: NodeJS.ErrnoException) => settle(() => fail(dialError(target.host, error))));
+    let response: IncomingMessage | undefined;
+    outgoing.on("error", (error: NodeJS.ErrnoException) => {
+      // Bytes behind a complete response do not matter.
+      if (!response?.complete) settle(() => fail(dialError(target.host, error)));
+    });
     outgoing.on("response", (incoming) => {
+      response = incoming;
       const chunks: Buffer[] = [];
       let size = 0;
       const finish = () =>
@@ -54,6 +61,16 @@ export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<
     });
     outgoing.end();
   });
+}
+
+function groupedHeaders(headers: HttpProbeRequest["headers"]): Record<string, string | string[]> {
+  const groups = Map.groupBy(headers, ({ name }) => name.toLowerCase());
+  return Object.fromEntries(
+    [...groups].map(([key, all]) => {
+      const [{ name, value }] = all as [(typeof all)[number]];
+      return [name, all.length === 1 || key === "host" ? value : all.map((each) => each.value)];
+    }),
+  );
 }
 
 export function connectTcp({

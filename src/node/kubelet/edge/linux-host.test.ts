@@ -259,6 +259,21 @@ describe("probes over the network", () => {
     );
   });
 
+  test.each([
+    ["lines without CR", "HTTP/1.1 200 OK\n\nok"],
+    ["more bytes than announced", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok and more\n"],
+  ])("HTTP: an answer may have %s", async (_title, answer) => {
+    let asked = "";
+    using server = Bun.listen({
+      ...{ port: 0, hostname: "127.0.0.1" },
+      socket: { data: (socket, bytes) => void ((asked += bytes.toString()), socket.end(answer)) },
+    });
+    const headers = ["1", "2"].map((value) => ({ name: "X", value }));
+    const url = `http://127.0.0.1:${server.port}/`;
+    expect(await host.httpGet({ url, headers, timeoutMs: 30_000 })).toEqual({ status: 200, body: "ok" });
+    expect(asked).toContain("X: 1\r\nX: 2\r\n");
+  });
+
   test("TCP", async () => {
     using server = Bun.listen({ port: 0, hostname: "127.0.0.1", socket: { data: () => undefined } });
     await host.connectTcp({ host: "127.0.0.1", port: server.port, timeoutMs: 30_000 });

@@ -5,6 +5,7 @@ import type {
   ExecAction,
   GRPCAction,
   HTTPGetAction,
+  HTTPHeader,
   SleepAction,
   TCPSocketAction,
 } from "../../../api/types/core.v1.ts";
@@ -111,11 +112,12 @@ async function runHttp(
   let request = httpRequestOf(action, target);
   for (let redirects = 0; ; redirects++) {
     const { status, body, location } = await host.httpGet(request);
-    if (location && redirects < redirectsMax) {
+    if (location) {
       const next = new URL(location, request.url);
       // A redirect to another host is a success, as in upstream: this server has answered.
       if (next.hostname !== new URL(request.url).hostname)
         return { ok: true, isDoubtful: true, output: `Probe terminated redirects, Response body: ${body}` };
+      if (redirects + 1 >= redirectsMax) throw new Error(`Get "${location}": stopped after ${redirectsMax} redirects`);
       request = { ...request, url: next.href };
       continue;
     }
@@ -136,7 +138,9 @@ export function httpRequestOf(action: HTTPGetAction, { container, podIp, timeout
     { name: "User-Agent", value: `kube-probe/${kubernetesRelease.major}.${kubernetesRelease.minor}` },
     { name: "Accept", value: "*/*" },
   ].filter(({ name }) => !has(name.toLowerCase()));
-  return { url, headers: [...given, ...defaults], timeoutMs };
+  // An empty value turns a default off.
+  const isSent = ({ name, value }: HTTPHeader) => value !== "" || !/^(accept|user-agent)$/i.test(name);
+  return { url, headers: [...given.filter(isSent), ...defaults], timeoutMs };
 }
 
 async function runTcp(
