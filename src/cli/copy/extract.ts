@@ -17,13 +17,13 @@ export interface Extraction {
 }
 
 export async function extract(archive: AsyncIterable<Uint8Array>, { name, destination, warn }: Extraction) {
-  for await (const { entry, content } of readTar(archive)) {
+  for await (const { entry, content, sparse } of readTar(archive)) {
     const parts = entry.name.split("/").filter((part) => part !== "" && part !== ".");
     const isInside = (name === "." || parts.shift() === name) && !parts.includes("..") && !entry.name.startsWith("/");
     const shown = JSON.stringify(oneLine(entry.name));
     if (!isInside) throw new UsageError(`the container has sent ${shown}, which was not asked for; do not trust it`);
-    if (entry.type !== "file" && entry.type !== "directory") {
-      warn(`warning: skipping ${entry.type}: ${shown}\n`);
+    if (sparse || (entry.type !== "file" && entry.type !== "directory")) {
+      warn(`warning: skipping ${sparse ? "sparse file" : entry.type}: ${shown}\n`);
       continue;
     }
     const folders = entry.type === "directory" ? parts.length + 1 : parts.length;

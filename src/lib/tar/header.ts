@@ -15,6 +15,8 @@ export type EntryType =
   | "paxGlobal"
   | "gnuName"
   | "gnuLink"
+  /** A file with holes in GNU's own format. The reader makes a `file` of it. */
+  | "gnuSparse"
   | "other";
 
 export interface TarHeader {
@@ -50,6 +52,7 @@ const types: Readonly<Record<string, EntryType>> = {
   g: "paxGlobal",
   L: "gnuName",
   K: "gnuLink",
+  S: "gnuSparse",
 };
 
 /** Undefined for a block of zeros. Throws RangeError when the checksum is wrong. */
@@ -70,7 +73,8 @@ export function parseHeader(block: Uint8Array): TarHeader | undefined {
     mode: number(100, 8) & 0o7777,
     uid: number(108, 8),
     gid: number(116, 8),
-    mtime: number(136, 12),
+    // A time before 1970 is a negative number in base 256.
+    mtime: block[136] === 0xff ? 0 : number(136, 12),
     major: isUstar ? number(329, 8) : 0,
     minor: isUstar ? number(337, 8) : 0,
   };
@@ -119,7 +123,7 @@ export function applyExtensions(header: TarHeader, extensions: Extensions): TarE
     .map(([key, value]) => [key.slice(attributePrefix.length), value] as const);
   const size = number("size", header.size);
   if (!Number.isSafeInteger(size) || size < 0) throw new RangeError("tar: damaged pax size");
-  const name = text("path") ?? extensions.gnuName ?? header.name;
+  const name = text("GNU.sparse.name") ?? text("path") ?? extensions.gnuName ?? header.name;
   return {
     ...header,
     // Before ustar a directory was a file whose name ends in a slash. The header can hold a long name that was cut there.
@@ -144,7 +148,7 @@ function decode(bytes: Uint8Array): string {
 }
 
 /** Octal, or GNU's base 256 for numbers that are too large. */
-function parseNumber(bytes: Uint8Array): number {
+export function parseNumber(bytes: Uint8Array): number {
   if (bytes[0]! & 0x80) {
     let value = BigInt(bytes[0]! & 0x7f);
     for (const byte of bytes.subarray(1)) value = (value << 8n) | BigInt(byte);

@@ -9,11 +9,14 @@ import {
   parsePax,
   type TarEntry,
 } from "./header.ts";
+import { readGnuMap, readPaxMap, type SparseMap } from "./sparse.ts";
 
 export interface ReadEntry {
   readonly entry: TarEntry;
   /** Can be read until the next entry is requested. The unread rest is skipped. */
   readonly content: AsyncIterable<Uint8Array>;
+  /** Of a file with holes. See `placeContent`. */
+  readonly sparse?: SparseMap | undefined;
 }
 
 const extensionBytesMax = 1024 * 1024;
@@ -40,7 +43,8 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable
       else gnuLink = cString(record);
       continue;
     }
-    const entry = applyExtensions(header, { pax: new Map([...paxGlobal, ...pax]), gnuName, gnuLink });
+    const described = applyExtensions(header, { pax: new Map([...paxGlobal, ...pax]), gnuName, gnuLink });
+    const { entry, sparse } = await readSparseMap(reader, described, { block, pax });
     pax = new Map();
     gnuName = gnuLink = undefined;
     const size = entry.type === "file" || entry.type === "other" ? entry.size : 0;
@@ -52,9 +56,29 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable
         yield chunk;
       }
     };
-    yield { entry, content: content() };
+    yield { entry, content: content(), sparse };
     await reader.skip(left + paddedSize(size) - size);
   }
+}
+
+/** The entry that results has only the stored parts of the file as its content. */
+async function readSparseMap(
+  reader: ByteReader,
+  entry: TarEntry,
+  { block, pax }: { readonly block: Uint8Array; readonly pax: ReadonlyMap<string, Uint8Array> },
+): Promise<Omit<ReadEntry, "content">> {
+  const next = () => reader.need(blockBytes);
+  if (entry.type === "gnuSparse") return { entry: { ...entry, type: "file" }, sparse: await readGnuMap(block, next) };
+  if (pax.has("GNU.sparse.size"))
+    throw new RangeError("tar: sparse files of the formats 0.0 and 0.1 are not supported");
+  const realSize = pax.get("GNU.sparse.realsize");
+  if (realSize === undefined) return { entry };
+  let { size } = entry;
+  const sparse = await readPaxMap(realSize, () => {
+    if ((size -= blockBytes) < 0) throw new RangeError("tar: damaged sparse map");
+    return next();
+  });
+  return { entry: { ...entry, size }, sparse };
 }
 
 function isExtension(type: EntryType): boolean {

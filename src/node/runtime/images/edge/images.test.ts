@@ -93,6 +93,20 @@ describe.skipIf(!isRoot)("images", () => {
     }
   });
 
+  test.each(["gnu", "pax"])("files with holes and times before 1970 in %s archives", async (format) => {
+    const original = join(scratch(), "holes");
+    // So many regions that their map needs several blocks.
+    const script = `for n in $(seq 70); do echo $n >> holes; truncate -s $((n * 16384)) holes; done
+      cp holes ${original}; echo last > old; touch -d 1960-01-01 old`;
+    const tar = tarOf(script, format, "--sparse holes old");
+    expect(tar.byteLength).toBeLessThan(statSync(original).size);
+    using registry = fakeRegistry(serveImage(buildImage([tar])).content);
+    const path = scratch();
+    await createService(path).pull(`${registry.host}/x:1`, {});
+    expect(sha256(readFileSync(join(path, "layers/1/holes")))).toBe(sha256(readFileSync(original)));
+    expect(readFileSync(join(path, "layers/1/old"), "utf8")).toBe("last\n");
+  });
+
   test("whiteouts become overlay's: a removed name, an opaque directory", async () => {
     const upper = tarOf("mkdir -p a b; touch a/.wh.gone b/.wh..wh..opq b/new");
     const { content } = serveImage(buildImage([tarOf("mkdir a b; echo 1 > a/gone; echo 2 > b/old"), upper]));

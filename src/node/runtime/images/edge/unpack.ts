@@ -103,9 +103,14 @@ async function* decompress(source: AsyncIterable<Uint8Array>): AsyncIterable<Uin
     yield* { [Symbol.asyncIterator]: () => iterator };
   }
   const chunkSize = 256 * 1024;
-  if (head[0] === 0x1f && head[1] === 0x8b) {
+  const magic = Buffer.from(head.subarray(0, 4)).toString("hex");
+  const unsupported = /^fd377a58/.test(magic) ? "xz" : /^425a683[1-9]/.test(magic) ? "bzip2" : undefined;
+  if (unsupported)
+    throw new RangeError(`${unsupported} is not supported: decompress the file with \`${unsupported} -d\` first`);
+  if (magic.startsWith("1f8b")) {
     yield* Readable.from(whole(), { objectMode: false }).pipe(createGunzip({ chunkSize }));
-  } else if (head[0] === 0x28 && head[1] === 0xb5 && head[2] === 0x2f && head[3] === 0xfd) {
+  } else if (/^(28b52ffd|5.2a4d18)$/.test(magic)) {
+    // The second is a frame to skip, with which `pzstd` begins.
     yield* Readable.from(whole(), { objectMode: false }).pipe(createZstdDecompress({ chunkSize }));
   } else yield* whole();
 }

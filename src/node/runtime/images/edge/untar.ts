@@ -11,6 +11,7 @@ import {
   closeSync,
   fchmodSync,
   fchownSync,
+  ftruncateSync,
   futimesSync,
   lchownSync,
   linkSync,
@@ -26,7 +27,7 @@ import {
 import { posix } from "node:path";
 import { deviceNumber, makeNode, setExtendedAttribute } from "../../../../lib/linux/edge/index.ts";
 import { S_IFBLK, S_IFCHR, S_IFIFO } from "../../../../lib/linux/index.ts";
-import { readTar, type TarEntry } from "../../../../lib/tar/index.ts";
+import { placeContent, type ReadEntry, readTar, type TarEntry } from "../../../../lib/tar/index.ts";
 
 export interface UntarResult {
   readonly entries: number;
@@ -44,10 +45,10 @@ export async function untar(source: AsyncIterable<Uint8Array>, root: string): Pr
   const layer = new LayerWriter(root);
   let entries = 0;
   let bytes = 0;
-  for await (const { entry, content } of readTar(source)) {
+  for await (const read of readTar(source)) {
     entries++;
-    if (entry.type === "file") bytes += entry.size;
-    await layer.add(entry, content);
+    if (read.entry.type === "file") bytes += read.entry.size;
+    await layer.add(read);
   }
   layer.finish();
   return { entries, bytes, impliedDirectories: layer.impliedDirectories() };
@@ -65,7 +66,8 @@ class LayerWriter {
     this.#root = root;
   }
 
-  async add(entry: TarEntry, content: AsyncIterable<Uint8Array>): Promise<void> {
+  async add(read: ReadEntry): Promise<void> {
+    const { entry } = read;
     const path = this.#resolve(entry.name);
     const name = posix.basename(path);
     if (path === this.#root && entry.type !== "directory") throw new RangeError("tar: the root is not a directory");
@@ -104,7 +106,7 @@ class LayerWriter {
         break;
       }
       case "file":
-        await this.#writeFile(path, entry, content);
+        await this.#writeFile(path, read);
         break;
       default:
         return;
@@ -150,12 +152,14 @@ class LayerWriter {
     this.#directoryTimes.set(path, entry.mtime);
   }
 
-  async #writeFile(path: string, entry: TarEntry, content: AsyncIterable<Uint8Array>): Promise<void> {
+  async #writeFile(path: string, { entry, content, sparse }: ReadEntry): Promise<void> {
     const fd = createFile(path);
     try {
-      for await (const chunk of content) {
-        for (let offset = 0; offset < chunk.byteLength;) offset += writeSync(fd, chunk, offset);
+      for await (const [position, chunk] of placeContent(content, sparse)) {
+        for (let done = 0; done < chunk.byteLength;)
+          done += writeSync(fd, chunk, done, chunk.byteLength - done, position + done);
       }
+      if (sparse) ftruncateSync(fd, sparse.size);
       fchownSync(fd, entry.uid, entry.gid);
       fchmodSync(fd, entry.mode);
       futimesSync(fd, entry.mtime, entry.mtime);

@@ -1,0 +1,70 @@
+/** Files with holes, as `tar --sparse` and the tar of macOS write them (GNU tar manual, "Storing Sparse Files"). Pure. */
+import { blockBytes, cString, parseNumber } from "./header.ts";
+
+export interface SparseMap {
+  /** Of the whole file. */
+  readonly size: number;
+  /** The content of the entry is these parts of the file, in this order. The rest is zeros. */
+  readonly regions: readonly { readonly offset: number; readonly length: number }[];
+}
+
+type NextBlock = () => Promise<Uint8Array>;
+
+const numbersMax = 200_000;
+const fieldBytes = 12;
+
+/** GNU's own format: the map is in the header, and in blocks behind it. */
+export async function readGnuMap(header: Uint8Array, next: NextBlock): Promise<SparseMap> {
+  const numbers: number[] = [];
+  for (let part = header.subarray(386, 483); ; part = (await next()).subarray(0, 505)) {
+    for (let at = 0; at < part.length - 1 && part[at] !== 0; at += fieldBytes) {
+      numbers.push(parseNumber(part.subarray(at, at + fieldBytes)));
+    }
+    if (part.at(-1) === 0 || numbers.length > numbersMax) break;
+  }
+  return mapOf(parseNumber(header.subarray(483, 495)), numbers);
+}
+
+/** Format 1.0 of pax: the content begins with the number of regions and the map, as decimal lines. */
+export async function readPaxMap(realSize: Uint8Array, next: NextBlock): Promise<SparseMap> {
+  const numbers: number[] = [];
+  for (let rest = ""; numbers.length <= 2 * (numbers[0] ?? 0) && numbers.length <= numbersMax + 1;) {
+    const lines = (rest + cString(await next())).split("\n");
+    rest = lines.pop()!.slice(0, blockBytes);
+    numbers.push(...lines.map(Number));
+  }
+  return mapOf(Number(cString(realSize)), numbers.slice(1));
+}
+
+function mapOf(size: number, numbers: readonly number[]): SparseMap {
+  const isValid = [size, ...numbers].every((each) => Number.isSafeInteger(each) && each >= 0);
+  if (!isValid || numbers.length % 2 !== 0 || numbers.length > numbersMax)
+    throw new RangeError("tar: damaged sparse map");
+  const regions = numbers.flatMap((offset, at) => (at % 2 === 0 ? [{ offset, length: numbers[at + 1]! }] : []));
+  return { size, regions };
+}
+
+/** Pairs each piece of the content with its position in the file. */
+export async function* placeContent(
+  content: AsyncIterable<Uint8Array>,
+  sparse: SparseMap | undefined,
+): AsyncIterable<readonly [position: number, bytes: Uint8Array]> {
+  const regions = (sparse?.regions ?? [{ offset: 0, length: Infinity }]).values();
+  let { offset, length } = { offset: 0, length: 0 };
+  for await (let chunk of content) {
+    while (chunk.byteLength > 0) {
+      if (length === 0) {
+        const { value } = regions.next();
+        if (value === undefined) throw new RangeError("tar: damaged sparse map");
+        ({ offset, length } = value);
+      }
+      const piece = chunk.subarray(0, Math.min(length, chunk.byteLength));
+      yield [offset, piece];
+      [offset, length, chunk] = [
+        offset + piece.byteLength,
+        length - piece.byteLength,
+        chunk.subarray(piece.byteLength),
+      ];
+    }
+  }
+}
