@@ -104,7 +104,7 @@ async function* decompress(source: AsyncIterable<Uint8Array>): AsyncIterable<Uin
   }
   const chunkSize = 256 * 1024;
   const magic = Buffer.from(head.subarray(0, 4)).toString("hex");
-  const unsupported = /^fd377a58/.test(magic) ? "xz" : /^425a683[1-9]/.test(magic) ? "bzip2" : undefined;
+  const unsupported = magic === "fd377a58" ? "xz" : /^425a683[1-9]/.test(magic) ? "bzip2" : undefined;
   if (unsupported)
     throw new RangeError(`${unsupported} is not supported: decompress the file with \`${unsupported} -d\` first`);
   if (magic.startsWith("1f8b")) {
