@@ -3,7 +3,7 @@ import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { removeLocalMachines } from "../../control/autoscaler/edge/index.ts";
 import { createSystemWorld } from "../../lib/base/edge.ts";
-import { unmountTree } from "../../lib/linux/edge/index.ts";
+import { removeTree, unmountTree } from "../../lib/linux/edge/index.ts";
 import { destroyDns } from "../../node/dns/edge/index.ts";
 import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "../../node/kubelet/edge/index.ts";
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
@@ -37,14 +37,14 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   if (node) await removeTraces(paths, node, options.onStep ?? (() => undefined));
   if (!options.keepData) {
     options.onStep?.("data");
-    removeFolder(paths.root);
+    await removeFolder(paths.root);
   }
   return "removed";
 }
 
 /** A mount point cannot be removed, so only its contents are. */
-function removeFolder(path: string): void {
-  for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true, force: true });
+async function removeFolder(path: string): Promise<void> {
+  for (const name of readdirSync(path)) await removeTree(join(path, name));
   try {
     rmdirSync(path);
   } catch (error) {

@@ -8,6 +8,7 @@ export { notifyService } from "./notify-service.ts";
 export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { setOutOfMemoryScore } from "./out-of-memory.ts";
 export * from "./processes.ts";
+export { removeTree } from "./remove-tree.ts";
 export * from "./system-call.ts";
 export { unmapUnusedCode } from "./unused-code.ts";
 export { hideArgument } from "./hide-argument.ts";

@@ -1,5 +1,5 @@
 /** KubeletHost on Linux: files, mounts, facts about the machine, and connections of probes. */
-import { measureDiskUsage, mount, mountPointsBelow, unmountTree } from "../../../lib/linux/edge/index.ts";
+import { measureDiskUsage, mount, mountPointsBelow, removeTree, unmountTree } from "../../../lib/linux/edge/index.ts";
 import { constants, existsSync, watch } from "node:fs";
 import {
   chmod,
@@ -96,7 +96,7 @@ export function createLinuxHost(options: {
     },
     async removeTree(path) {
       await unmountTree(path);
-      await rm(path, { recursive: true, force: true });
+      await removeTree(path);
     },
     diskUsage: measureDiskUsage,
     async mountTmpfs(path, { sizeBytes, pageBytes }) {

@@ -3,7 +3,13 @@ import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node
 import { rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { isAlive, type ProcessIdentity, signalProcess, unmount } from "../../../../../lib/linux/edge/index.ts";
+import {
+  isAlive,
+  type ProcessIdentity,
+  removeTree,
+  signalProcess,
+  unmount,
+} from "../../../../../lib/linux/edge/index.ts";
 import { signals } from "../../../../../lib/linux/index.ts";
 import { type CgroupResources, type DnsConfig, RuntimeError, type SandboxStatus } from "../../../types.ts";
 import { mountShm } from "./agent-binary.ts";
@@ -230,7 +236,7 @@ export class Sandbox {
   async disposeContainer(containerId: string): Promise<void> {
     const host = this.#host;
     await destroyCgroup(host.cgroups, containerCgroup(host.cgroupRoot, this.record.config, containerId));
-    await rm(containerPath(host, containerId), { recursive: true, force: true });
+    await removeTree(containerPath(host, containerId));
   }
 
   /** Resolves when the condition holds. The condition is checked at every change of a container. */
