@@ -1,5 +1,5 @@
 /** What the API server does from time to time without a request. */
-import type { Cancel, World } from "../lib/base/index.ts";
+import { type Cancel, repeat, type World } from "../lib/base/index.ts";
 import type { WatchCache } from "./cache/watch-cache.ts";
 import type { Limits } from "./limits.ts";
 import { ageSharedObjects } from "./registry/shortcuts/shared-objects.ts";
@@ -18,20 +18,8 @@ export function startPeriodicTasks(of: {
       for (const watcher of resource.watchers()) watcher.bookmark(cache.revision);
   };
   const cancels = [
-    repeat(world, limits.bookmarkIntervalMs, sendBookmarks),
-    repeat(world, ageIntervalMs, ageSharedObjects),
+    repeat(world.clock, limits.bookmarkIntervalMs, sendBookmarks),
+    repeat(world.clock, ageIntervalMs, ageSharedObjects),
   ];
   return () => cancels.forEach((cancel) => cancel());
-}
-
-function repeat({ clock }: World, intervalMs: number, task: () => void): Cancel {
-  let cancel: Cancel;
-  const schedule = () => {
-    cancel = clock.after(intervalMs, () => {
-      task();
-      schedule();
-    });
-  };
-  schedule();
-  return () => cancel();
 }
