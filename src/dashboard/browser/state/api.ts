@@ -1,6 +1,6 @@
 /** Requests to the API server. Each carries the user's token; there are no cookies. */
 import { signal } from "@preact/signals";
-import { ApiError, tokenProtocol } from "../../../api/index.ts";
+import { ApiError, type KubeList, type KubeObject, tokenProtocol } from "../../../api/index.ts";
 import type { Status } from "../../../api/types/meta.v1.ts";
 import type { Patch } from "../../model/changes.ts";
 import { warningsIn } from "../../model/format.ts";
@@ -43,6 +43,14 @@ export async function request(path: string, options: RequestOptions = {}): Promi
 
 export async function requestJson<T>(path: string, options?: RequestOptions): Promise<T> {
   return (await (await request(path, options)).json()) as T;
+}
+
+/**
+ * API servers indent JSON for browsers unless told otherwise. That doubles its size, and the server must decode each
+ * object instead of sending the stored bytes.
+ */
+export function requestList<T extends KubeObject>(path: string, signal: AbortSignal): Promise<KubeList<T>> {
+  return requestJson(withQuery(path, { pretty: "false" }), { signal });
 }
 
 /** Leaves out empty values. */

@@ -2,7 +2,7 @@
 import { computed, type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { collectionPath } from "../../../api/client/index.ts";
-import type { KubeList, KubeObject } from "../../../api/index.ts";
+import type { KubeObject } from "../../../api/index.ts";
 import { type Cancel, sleep } from "../../../lib/base/index.ts";
 import {
   isRefusal,
@@ -13,7 +13,7 @@ import {
   loadingList,
 } from "../../model/live-list.ts";
 import type { Resource } from "../../model/resources.ts";
-import { requestJson, runSocket, withQuery } from "./api.ts";
+import { requestList, runSocket, withQuery } from "./api.ts";
 import { clock } from "./clock.ts";
 import { at, namespace as chosenNamespace } from "./navigation.ts";
 
@@ -98,7 +98,7 @@ function sharedList(path: string, time: string): SharedList {
 
 function sourceOf(path: string, time: string): ListSource<KubeObject> {
   const list: ListSource<KubeObject>["list"] = (query, ended) =>
-    requestJson<KubeList>(withQuery(path, { ...query, at: time }), { signal: ended });
+    requestList(withQuery(path, { ...query, at: time }), ended);
   return time === ""
     ? { list, watch: (query, ended, onEvent) => watch(withQuery(path, query), ended, onEvent) }
     : { list };

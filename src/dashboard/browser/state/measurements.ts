@@ -1,10 +1,10 @@
 /** CPU and memory from `metrics.k8s.io`, and their history from the kubelets. */
 import { useMemo, useRef } from "preact/hooks";
-import { keyOf, type KubeList } from "../../../api/index.ts";
+import { keyOf } from "../../../api/index.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";
 import type { NodeMetrics, PodMetrics } from "../../../api/types/metrics.v1beta1.ts";
 import { continued, type Measurement, measurementsOf, type Point, sumOf, sumOfSeries } from "../../model/usage.ts";
-import { requestJson } from "./api.ts";
+import { requestJson, requestList } from "./api.ts";
 import { pathOf, type Selection, useLoaded } from "./lists.ts";
 import { isPast } from "./navigation.ts";
 
@@ -17,7 +17,7 @@ export function useMeasurements(plural: "nodes" | "pods", selection?: Selection)
   const resource = { group: "metrics.k8s.io", version: "v1beta1", kind: "", plural, namespaced: plural === "pods" };
   const path = pathOf(resource, selection);
   const load = async (signal: AbortSignal) =>
-    measurementsOf((await requestJson<KubeList<NodeMetrics | PodMetrics>>(path, { signal })).items);
+    measurementsOf((await requestList<NodeMetrics | PodMetrics>(path, signal)).items);
   return useLoaded(isPast.value ? undefined : path, load, 10_000).value ?? none;
 }
 
