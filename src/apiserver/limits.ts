@@ -17,6 +17,8 @@ export interface Limits {
   readonly watchWindowEvents: number;
   /** The total size of the objects in these events. */
   readonly watchWindowBytes: number;
+  /** Within these bounds, an event is kept for this time, and at most twice as long. The newest 100 stay. */
+  readonly watchWindowMs: number;
   /** A watch with more unread bytes is ended. The client resumes it from its last resourceVersion. */
   readonly watchBufferBytesMax: number;
   /** How long a read waits for the cache to reach a revision before it answers Timeout. */
@@ -40,6 +42,7 @@ export const defaultLimits: Limits = {
   drainMs: 1_000,
   watchWindowEvents: 8192,
   watchWindowBytes: 32 * 1024 * 1024,
+  watchWindowMs: 300_000,
   watchBufferBytesMax: 16 * 1024 * 1024,
   cacheWaitMs: 3_000,
   bookmarkIntervalMs: 60_000,

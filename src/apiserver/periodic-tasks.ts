@@ -17,7 +17,14 @@ export function startPeriodicTasks(of: {
     for (const resource of cache.resources())
       for (const watcher of resource.watchers()) watcher.bookmark(cache.revision);
   };
+  let previousRevision = 0;
+  /** Otherwise the windows of a quiet cluster grow to their limits, and never shrink. */
+  const forgetOldEvents = () => {
+    for (const resource of cache.resources()) resource.forgetUpTo(previousRevision);
+    previousRevision = cache.revision;
+  };
   const cancels = [
+    repeat(world.clock, limits.watchWindowMs, forgetOldEvents),
     repeat(world.clock, limits.bookmarkIntervalMs, sendBookmarks),
     repeat(world.clock, ageIntervalMs, ageSharedObjects),
   ];

@@ -30,6 +30,9 @@ export interface CacheWatcher {
   end(): void;
 }
 
+/** As upstream. A watcher without bookmarks can resume in a resource that rarely changes, however long it was quiet. */
+const windowEventsMin = 100;
+
 export class ResourceCache {
   readonly prefix: string;
   readonly #windowMax: number;
@@ -191,6 +194,12 @@ export class ResourceCache {
       else high = middle;
     }
     return this.#window.slice(low);
+  }
+
+  /** Drops the events up to `revision` from the window, except for the newest ones. */
+  forgetUpTo(revision: number): void {
+    const kept = Math.max(this.since(revision)?.length ?? this.#window.length, windowEventsMin);
+    if (kept < this.#window.length) this.#shorten(kept, this.#windowBytesMax);
   }
 
   add(watcher: CacheWatcher): void {

@@ -164,6 +164,34 @@ describe("watch", () => {
     expect(text).not.toContain("apiserver_registered_watchers{");
   });
 
+  test("old events leave the window, but the newest hundred stay", async () => {
+    const world = createFakeWorld();
+    await using api = await startServer({ world, limits: { watchWindowMs: 1_000 } });
+    const versions: string[] = [];
+    const create = async (count: number) => {
+      for (let made = 0; made < count; made++) {
+        const { body } = await api.call("POST", configMaps, configMap(`n${versions.length}`));
+        versions.push(body.metadata.resourceVersion);
+      }
+      // The list waits until the cache has the last write.
+      await api.call("GET", configMaps);
+    };
+    const firstAfter = async (index: number) => {
+      const watch = await api.watch(`${configMaps}?resourceVersion=${versions[index]}`);
+      const event = await watch.next();
+      watch.close();
+      return event?.type === "ERROR" ? "gone" : event?.object.metadata.name;
+    };
+    await create(10);
+    await world.advance(1_000);
+    await create(110);
+    expect(await firstAfter(0)).toBe("n1");
+    await world.advance(1_000);
+    expect([await firstAfter(8), await firstAfter(9)]).toEqual(["gone", "n10"]);
+    await world.advance(5_000);
+    expect([await firstAfter(18), await firstAfter(19)]).toEqual(["gone", "n20"]);
+  });
+
   test("from the edge of the window works", async () => {
     await using api = await startServer({ limits: { watchWindowEvents: 3 } });
     const versions: string[] = [];
