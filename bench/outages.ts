@@ -1,8 +1,9 @@
 /**
  * One node whose registries fail in twelve ways, and whose disk is full in every second round. Fails unless each pod
- * says why it waits and starts without help afterwards, a critical pod runs on, and nothing is left at the end.
+ * says why it waits and starts without help afterwards, a critical pod runs on, and nothing is left at the end. Prints
+ * memory and descriptors of each process after each round, and after `--rest-minutes` without work.
  *
- *   bun bench/outages.ts [--minutes 60] [--outage-seconds 120] [-o json]
+ *   bun bench/outages.ts [--minutes 60] [--outage-seconds 120] [--rest-minutes 6] [-o json]
  *
  * Needs root and mkfs.ext4. Runs at least two rounds, which take about 15 minutes: the node has its default settings,
  * so pulls back off for up to five minutes, and the taint of a full disk stays for five more.
@@ -19,12 +20,15 @@ import { eventually } from "../test/support/eventually.ts";
 import { enterOwnNetwork, memoryMegabytes, printFigures, processesOf } from "./support/agent.ts";
 import { faults, FaultyRegistry } from "./support/faulty-registry.ts";
 import { numberFlag } from "./support/flags.ts";
+import { footprintOf, formatFootprints } from "./support/footprint.ts";
 
 await ensureTool("busybox");
 await enterOwnNetwork();
 
 const endMs = performance.now() + numberFlag("--minutes", 0) * 60_000;
 const outageMs = numberFlag("--outage-seconds", 120) * 1000;
+/** Bun keeps idle connections for five minutes. */
+const restMs = numberFlag("--rest-minutes", 6) * 60_000;
 const recoveryMsMax = 12 * 60_000;
 const pollMs = 2000;
 const deployments = "/apis/apps/v1/namespaces/default/deployments";
@@ -52,9 +56,15 @@ await importBusybox(cluster);
 await deploy("critical", busyboxImage, { priorityClassName: "system-node-critical" });
 const critical = await eventually("the critical pod runs", () => containerOf("critical"), recoveryMsMax, pollMs);
 const before = leftovers();
+const footprints = new Map([["before", footprintOf(cluster.agent!.pid)]]);
 
 let rounds = 0;
-for (; rounds < 2 || performance.now() < endMs; rounds++) await round(rounds % 2 === 1);
+for (; rounds < 2 || performance.now() < endMs; rounds++) {
+  await round(rounds % 2 === 1);
+  noteFootprint(`round ${rounds + 1}`);
+}
+await Bun.sleep(restMs);
+noteFootprint("rested");
 
 if ((await containerOf("critical")) !== critical) problem("the critical pod was restarted");
 const after = leftovers();
@@ -158,6 +168,11 @@ function leftovers() {
     descriptors: processesOf(pid).flatMap((each) => readdirSync(`/proc/${each}/fd`)).length,
     megabytes: memoryMegabytes(pid),
   };
+}
+
+function noteFootprint(when: string): void {
+  footprints.set(when, footprintOf(cluster.agent!.pid));
+  note(`what has changed so far:\n${formatFootprints(footprints)}`);
 }
 
 function problem(what: unknown): void {
