@@ -509,12 +509,13 @@ function watches(open: Open): void {
     await using harness = await open();
     const { storage } = harness;
     const inner: Recorder[] = [];
+    let reaction: Promise<unknown> | undefined;
     storage.watch(
       { key: "a" },
       {
         onEvents: () => {
           inner.push(new Recorder(storage, { key: "b" }));
-          void write(storage, put("b", "reaction"));
+          reaction = write(storage, put("b", "reaction"));
         },
         onClosed: () => {},
       },
@@ -525,6 +526,8 @@ function watches(open: Open): void {
     expect(all.lines).toEqual(["2 put a=1", "3 put b=reaction"]);
     await inner[0]!.until(({ events }) => events.length === 1);
     expect(inner.map(({ lines }) => lines)).toEqual([["3 put b=reaction"]]);
+    // The event can arrive before the answer, which the end of the storage would reject.
+    await reaction;
   });
 
   test("an idle watch gets progress notifications if it requested them", async () => {
