@@ -256,6 +256,7 @@ describe("users", () => {
 
   test("no number becomes root", () => {
     expect(resolve({ runAsUser: 1000, passwd: "1000:x:0:0::/:/bin/sh" }).uid).toBe(1000);
+    expect(resolve({ imageUser: "00000001000", passwd: "00000001000:x:0:0::/:/bin/sh" }).uid).toBe(1000);
     for (const imageUser of ["4294967295", "4294967296"])
       expect(() => resolve({ imageUser })).toThrow("unable to find");
   });

@@ -67,7 +67,7 @@ function findGroup(groups: readonly { name: string; gid: number }[], wanted: str
 
 function isId(text: string): boolean {
   // The kernel takes 32 bits of an id, so a larger one could become root. The largest one means "no change".
-  return /^\d{1,10}$/.test(text) && Number(text) < 2 ** 32 - 1;
+  return /^\d+$/.test(text) && Number(text) < 2 ** 32 - 1;
 }
 
 function parsePasswd(text: string): PasswdEntry[] {
