@@ -5,7 +5,7 @@ import type { ApiServer } from "../apiserver/index.ts";
 import { type ClusterPki, publicKeyOf } from "../lib/pki/index.ts";
 import { type NodeRecord, ProbeResponder, putNode } from "../store/cluster/index.ts";
 import { releasePorts } from "../node/proxy/edge/index.ts";
-import { cidrsOf, equalJson, isLoopbackIp, joinHostPort, sleep, type World } from "../lib/base/index.ts";
+import { cidrsOf, equalJson, isLoopbackIp, joinHostPort, sleep, within, type World } from "../lib/base/index.ts";
 import { type Past, StorageError } from "../store/mvcc/index.ts";
 import { LiveCertificates } from "./certificates/live-certificates.ts";
 import { kubeletTls } from "./certificates/live-options.ts";
@@ -144,7 +144,7 @@ export async function startServer(start: StartContext): Promise<void> {
   });
   // A new cluster is ready when its controllers have made the ServiceAccounts, the IngressClass and their definitions.
   if (isFirst && start.isFirstStart && store.member) {
-    await settled.promise.finally(world.clock.after(settleMsMax, settled.resolve));
+    await within(world.clock, settleMsMax, { result: settled.promise, late: undefined });
   }
 }
 
