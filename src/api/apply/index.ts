@@ -1,5 +1,7 @@
 export { applyConfiguration, checkConfiguration, decodeMerged } from "./apply-configuration.ts";
 export { type Configuration, readConfiguration } from "./read-configuration.ts";
+export { hasChangedField } from "./changed-fields.ts";
+export type { FieldSet } from "./field-set.ts";
 export { mergeConfiguration } from "./merge.ts";
 export { managedFieldsOf, managedFieldsText, ownersBefore, readOwners, type Writer } from "./owners.ts";
 export { type Conversion, decide } from "./conversion.ts";

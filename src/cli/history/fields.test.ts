@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { authorOf, blame, changesBetween, type Version } from "./fields.ts";
 
 const container = (name: string, image: string) => ({ name, image });
@@ -43,4 +43,49 @@ test("blame starts again after a deletion, and is empty for a deleted object", (
   expect(blame([again, deleted, made]).map(({ since }) => since.revision)).toEqual(["3", "3"]);
   expect(blame([deleted, made])).toEqual([]);
   expect(authorOf(again, deleted)).toBe("-");
+});
+
+describe("the author of a change", () => {
+  const replicas = { "f:replicas": {} };
+  const paused = { "f:paused": {} };
+  const image = (name: string) => ({ "f:containers": { [`k:{"name":"${name}"}`]: { ".": {}, "f:image": {} } } });
+
+  /** Without `time`, all writes were in the same second. */
+  function managed(
+    spec: object,
+    managers: Readonly<Record<string, object>>,
+    time: Record<string, string> = {},
+  ): Version {
+    const managedFields = Object.entries(managers).map(([manager, fields]) => ({
+      ...{ manager, time: time[manager] ?? "0", fieldsV1: { "f:spec": fields } },
+    }));
+    return { revision: "1", time: "t", object: { metadata: { managedFields }, spec } as never };
+  }
+
+  test("is not the manager that lost the field", () => {
+    const applied = managed({ replicas: 1, paused: true }, { apply: { ...paused, ...replicas } });
+    const scaled = managed({ replicas: 2, paused: true }, { scale: replicas, apply: paused });
+    expect(authorOf(scaled, applied)).toBe("scale");
+  });
+
+  test("is found if managedFields are the same", () => {
+    const managers = { one: image("a"), other: image("b") };
+    const before = managed({ containers: [container("a", "x:1"), container("b", "y:1")] }, managers);
+    const after = managed({ containers: [container("b", "y:2"), container("a", "x:1")] }, managers);
+    expect(authorOf(after, before)).toBe("other");
+  });
+
+  test("is not the manager of a map or a set that got a member from another", () => {
+    const first = { "f:labels": {}, "f:finalizers": { ".": {}, 'v:"a"': {} } };
+    const second = { "f:labels": { "f:b": {} }, "f:finalizers": { 'v:"b"': {} } };
+    const before = managed({ labels: {}, finalizers: ["a"] }, { first });
+    const after = managed({ labels: { b: "1" }, finalizers: ["a", "b"] }, { first, second });
+    expect(authorOf(after, before)).toBe("second");
+  });
+
+  test("of a removal is the manager with a new time, or nobody", () => {
+    const before = managed({ replicas: 1, paused: true }, { apply: { ...paused, ...replicas } });
+    expect(authorOf(managed({ replicas: 1 }, { apply: replicas }, { apply: "1" }), before)).toBe("apply");
+    expect(authorOf(managed({ replicas: 1 }, { apply: replicas }), before)).toBe("-");
+  });
 });

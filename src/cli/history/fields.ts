@@ -1,7 +1,8 @@
 /**
  * Compares versions of an object field by field: changes, and for each field the version and manager that set it. Pure.
  */
-import type { KubeObject } from "../../api/index.ts";
+import { type FieldSet, hasChangedField, type KubeObject } from "../../api/index.ts";
+import type { ManagedFieldsEntry } from "../../api/types/meta.v1.ts";
 
 export interface Version {
   readonly revision: string;
@@ -90,16 +91,23 @@ export function blame(versions: readonly Version[]): readonly BlamedField[] {
 }
 
 /**
- * Returns the managers whose `managedFields` entries changed, such as `kubelet/status` for a subresource. Returns `-`
- * if there are none.
+ * Returns the managers of the fields that got a new value, such as `kubelet/status` for a subresource. A write that only
+ * removed fields shows as a new time in `managedFields`. Returns `-` if there is neither.
  */
 export function authorOf(version: Version, previous: Version | undefined): string {
   const entries = managedFieldsOf(version);
-  const before = new Set(managedFieldsOf(previous).map((entry) => JSON.stringify(entry)));
-  const changed = entries.filter((entry) => !before.has(JSON.stringify(entry)));
-  const names = changed.map(({ manager = "", subresource }) => (subresource ? `${manager}/${subresource}` : manager));
-  return [...new Set(names)].join(", ") || "-";
+  const writers = entries.filter(
+    ({ fieldsV1 }) => fieldsV1 && hasChangedField(fieldsV1 as FieldSet, previous?.object, version.object),
+  );
+  const before = new Set(managedFieldsOf(previous).map(lastWriteOf));
+  const authors = writers.length > 0 ? writers : entries.filter((entry) => !before.has(lastWriteOf(entry)));
+  return [...new Set(authors.map(nameOf))].join(", ") || "-";
 }
+
+const nameOf = ({ manager = "", subresource }: ManagedFieldsEntry): string =>
+  subresource ? `${manager}/${subresource}` : manager;
+
+const lastWriteOf = (entry: ManagedFieldsEntry): string => `${nameOf(entry)} ${entry.operation} ${entry.time}`;
 
 function managedFieldsOf(version: Version | undefined) {
   return version?.object?.metadata.managedFields ?? [];
