@@ -11,6 +11,7 @@ import {
   AT_EACCESS,
   AT_FDCWD,
   CLONE,
+  defaultPath,
   KEYCTL_JOIN_SESSION_KEYRING,
   MNT_DETACH,
   MOUNT_ATTR,
@@ -585,8 +586,6 @@ function execute(process: ProcessSpec): Step[] {
     ];
   });
 }
-
-export const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 function searchPath(env: readonly string[]): readonly string[] {
   const path = env.findLast((entry) => entry.startsWith("PATH="))?.slice("PATH=".length) || defaultPath;

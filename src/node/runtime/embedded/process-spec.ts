@@ -1,8 +1,7 @@
 /** From a container's configuration and its image to what execve gets. Pure. */
 import { resolveCapabilities } from "./capabilities.ts";
-import { parseSignal, signals } from "../../../lib/linux/index.ts";
+import { defaultPath, parseSignal, signals } from "../../../lib/linux/index.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";
-import { defaultPath } from "./plan.ts";
 import type { ProcessSpec } from "./records.ts";
 import { resolveUser } from "./users.ts";
 

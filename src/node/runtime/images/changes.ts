@@ -1,4 +1,5 @@
 /** The Dockerfile instructions that `docker import --change` takes, applied to the configuration of an image. Pure. */
+import { defaultPath } from "../../../lib/linux/index.ts";
 
 /** The field `config` of an OCI image configuration. */
 export interface RunConfig {
@@ -90,9 +91,6 @@ function splitPair(text: string): readonly [string, string] {
 }
 
 const variablesOf = ({ Env = [] }: RunConfig): ReadonlyMap<string, string> => new Map(Env.map(splitPair));
-
-/** What `$PATH` means before an instruction has set it. */
-const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** Splits as a shell does: with quotes, backslashes, `$NAME` and `${NAME}`. */
 function wordsOf(text: string, config: RunConfig): readonly string[] {

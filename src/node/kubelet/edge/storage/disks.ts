@@ -1,10 +1,10 @@
 /** File systems on block devices. The machine's own `blkid`, `mkfs` and programs for resizing do the work. */
 import { open } from "node:fs/promises";
 import { mount, SystemCallError } from "../../../../lib/linux/edge/index.ts";
+import { defaultPath } from "../../../../lib/linux/index.ts";
 import { parseMountOptions } from "../../storage/mount-options.ts";
 import type { Disk } from "../../storage/storage-host.ts";
 
-const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /** The exit code of `blkid` for a device without a signature. */
 const nothingFound = 2;
 
@@ -61,9 +61,9 @@ async function fileSystemOn(device: string): Promise<string | undefined> {
 
 /** Resolves with the output; undefined after the exit code `tolerated`. */
 async function run([name = "", ...words]: readonly string[], tolerated?: number): Promise<string | undefined> {
-  const program = Bun.which(name, { PATH });
+  const program = Bun.which(name, { PATH: defaultPath });
   if (program === null) throw new Error(`this volume needs the program ${name}; install it on the node`);
-  const child = Bun.spawn([program, ...words], { stdin: "ignore", stderr: "pipe", env: { PATH } });
+  const child = Bun.spawn([program, ...words], { stdin: "ignore", stderr: "pipe", env: { PATH: defaultPath } });
   const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   if (code === 0) return output;
   if (code === tolerated && errors === "") return undefined;
