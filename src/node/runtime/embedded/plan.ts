@@ -5,39 +5,30 @@
  * inside, so that no symbolic link of an image can point a mount at the host → give up privileges → execve.
  * Sources of bind mounts were opened by the shim before (`mounts[].fd`), since the host is no longer visible then.
  */
-import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
-import type { Architecture } from "../../../lib/linux/index.ts";
 import {
-  AT_EACCESS,
   AT_FDCWD,
   CLONE,
-  defaultPath,
   KEYCTL_JOIN_SESSION_KEYRING,
   MNT_DETACH,
   MOUNT_ATTR,
   MS,
   O,
   OPEN_TREE_CLONE,
-  PR,
   RLIMIT_CORE,
   RLIMIT_NOFILE,
   S_IFCHR,
-  SECCOMP_SET_MODE_FILTER,
   TIOCSCTTY,
-  X_OK,
 } from "../../../lib/linux/index.ts";
-import { buildSeccompFilter } from "./seccomp.ts";
+import { becomeProcess, closeFiles, type LastStepsPlan } from "./become-process.ts";
 import type { ContainerHook, ContainerSecurity } from "../types.ts";
 import type { CgroupLayout } from "./edge/cgroup.ts";
-import type { ProcessSpec, ResolvedImageMount, RootChanges } from "./records.ts";
+import type { ResolvedImageMount, RootChanges } from "./records.ts";
 import {
   type Argument,
-  closeAllBut,
   depth,
   directory,
   enterPidNamespace,
   forkSuccessor,
-  keepNoFiles,
   makeDirectory,
   mountAt,
   moveMount,
@@ -52,11 +43,7 @@ import {
 } from "./steps.ts";
 import { enterUsers, type UserNamespace } from "./user-namespace.ts";
 
-export interface ProcessPlan {
-  readonly architecture: Architecture;
-  /** The child reports a failure on this descriptor. It is open until execve closes it. */
-  readonly statusFd: number;
-  readonly process: ProcessSpec;
+export interface ProcessPlan extends LastStepsPlan {
   /** The files of `openCgroupProcs`. */
   readonly cgroupProcs: readonly number[];
   readonly stdio: readonly [stdin: number, stdout: number, stderr: number];
@@ -158,8 +145,7 @@ export function planContainer(plan: ContainerPlan): readonly Step[] {
     ...tryDirectory(plan.workingDirectoryTarget ?? plan.process.workingDirectory),
     ...(plan.gate ? waitForHooks(plan.gate) : []),
     ...protectPaths(plan),
-    ...becomeUser(plan, !plan.security.privileged),
-    ...execute(plan.process),
+    ...becomeProcess(plan, !plan.security.privileged),
   ];
 }
 
@@ -169,8 +155,7 @@ export function planExec(plan: ExecPlan): readonly Step[] {
     ...(plan.users ? enterUsers(plan.users) : []),
     ...enterSession(plan),
     ...plan.namespaces.map(({ fd, kind }) => step("setns", `enter ${kind} namespace`, [fd, 0])),
-    ...becomeUser(plan, true),
-    ...execute(plan.process),
+    ...becomeProcess(plan, true),
   ];
 }
 
@@ -509,90 +494,4 @@ function protectPaths(plan: ContainerPlan): Step[] {
     steps.push(step("mount", "make root file system read-only", ["none", "/", 0, flags, 0]));
   }
   return steps;
-}
-
-function becomeUser(plan: ProcessPlan, dropBounding: boolean): Step[] {
-  const { process } = plan;
-  const { user } = process;
-  const kept = new Set(process.capabilities);
-  const steps: Step[] = [...resetSignals(), ...closeFiles(plan.statusFd)];
-  if (process.noNewPrivileges) steps.push(step("prctl", "set no_new_privs", [PR.SET_NO_NEW_PRIVS, 1, 0, 0, 0]));
-  // Before capabilities are dropped: without no_new_privs, installing a filter needs them. The filter allows the steps
-  // below.
-  if (process.seccomp) {
-    const filter = buildSeccompFilter(plan.architecture, process.capabilities);
-    const program: Argument = { words: [filter.byteLength / 8, filter] };
-    steps.push(step("seccomp", "install seccomp filter", [SECCOMP_SET_MODE_FILTER, 0, program]));
-  }
-  if (dropBounding) {
-    for (const name of capabilityNames) {
-      if (kept.has(name)) continue;
-      // EINVAL: an older kernel does not know the capability.
-      const args = [PR.CAPBSET_DROP, capabilityNumber(name), 0, 0, 0];
-      steps.push(step("prctl", `drop capability ${name}`, args, ["EINVAL"]));
-    }
-  }
-  const groups = new Uint8Array(Uint32Array.from(user.groups).buffer);
-  const { capabilities, workingDirectory } = process;
-  steps.push(
-    // execve takes the capabilities from other users than root. With no_new_privs, a file can grant only those held up to then.
-    step("prctl", "keep capabilities", [PR.SET_KEEPCAPS, 1, 0, 0, 0]),
-    step("setgroups", "set supplementary groups", [user.groups.length, groups]),
-    step("setresgid", `set group ${user.gid}`, [user.gid, user.gid, user.gid]),
-    step("setresuid", `set user ${user.uid}`, [user.uid, user.uid, user.uid]),
-    // As with runc, the user needs no permission for the working directory, which is often /root.
-    setCapabilities([...capabilities, "DAC_OVERRIDE"]),
-    step("chdir", `chdir to cwd ("${workingDirectory}") set in config failed`, [workingDirectory]),
-    setCapabilities(capabilities),
-    step("prctl", "clear ambient capabilities", [PR.CAP_AMBIENT, PR.CAP_AMBIENT_CLEAR_ALL, 0, 0, 0]),
-  );
-  return steps;
-}
-
-function setCapabilities(capabilities: readonly Capability[]): Step {
-  const { header, data } = encodeCapabilities(capabilities);
-  return step("capset", "set capabilities", [header, data]);
-}
-
-/**
- * Runs before chdir: with an open directory of the host, `workingDir: /proc/self/fd/N` would lead out of the container.
- */
-const closeFiles = (statusFd: number): Step[] => [...closeAllBut([statusFd]), keepNoFiles];
-
-/** Looks the command up as `execvp` does. Messages are those of other runtimes. */
-function execute(process: ProcessSpec): Step[] {
-  const [command = ""] = process.argv;
-  const argv = stringList(process.argv);
-  const env = stringList(process.env);
-  if (command.includes("/")) {
-    return [
-      step("newfstatat", `exec: "${command}": stat ${command}`, [AT_FDCWD, command, new Uint8Array(256), 0]),
-      step("faccessat2", `exec: "${command}"`, [AT_FDCWD, command, X_OK, AT_EACCESS]),
-      step("execve", `exec ${command}`, [command, argv, env]),
-    ];
-  }
-  return searchPath(process.env).flatMap((candidate) => {
-    const path = `${candidate}/${command}`;
-    return [
-      step(
-        "faccessat2",
-        `exec: "${path}"`,
-        [AT_FDCWD, path, X_OK, AT_EACCESS],
-        ["ENOENT", "ENOTDIR", "EACCES", "ELOOP"],
-        1,
-      ),
-      // EACCES: a directory of that name.
-      step("execve", `exec ${path}`, [path, argv, env], ["EACCES"]),
-    ];
-  });
-}
-
-function searchPath(env: readonly string[]): readonly string[] {
-  const path = env.findLast((entry) => entry.startsWith("PATH="))?.slice("PATH=".length) || defaultPath;
-  return path.split(":").map((entry) => (entry === "" ? "." : entry));
-}
-
-/** The message for a failed start; `undefined` as step means that no command was found. */
-export function describeFailure(step: Step | undefined, errnoText: string, command: string): string {
-  return step ? `${step.what}: ${errnoText}` : `exec: "${command}": executable file not found in $PATH`;
 }

@@ -1,0 +1,112 @@
+/** The last steps of a container's process and of an exec: user, capabilities, seccomp filter, execve. Pure. */
+import {
+  type Architecture,
+  AT_EACCESS,
+  AT_FDCWD,
+  defaultPath,
+  PR,
+  SECCOMP_SET_MODE_FILTER,
+  X_OK,
+} from "../../../lib/linux/index.ts";
+import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
+import type { ProcessSpec } from "./records.ts";
+import { buildDefaultFilter } from "./seccomp/default-filter.ts";
+import { type Argument, closeAllBut, keepNoFiles, resetSignals, type Step, step, stringList } from "./steps.ts";
+
+export interface LastStepsPlan {
+  readonly architecture: Architecture;
+  /** The child reports a failure on this descriptor. It is open until execve closes it. */
+  readonly statusFd: number;
+  readonly process: ProcessSpec;
+}
+
+/** `dropBounding`: the process can never get other capabilities than its own. */
+export function becomeProcess(plan: LastStepsPlan, dropBounding: boolean): Step[] {
+  return [...becomeUser(plan, dropBounding), ...execute(plan.process)];
+}
+
+function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
+  const { process } = plan;
+  const { user } = process;
+  const kept = new Set(process.capabilities);
+  const steps: Step[] = [...resetSignals(), ...closeFiles(plan.statusFd)];
+  if (process.noNewPrivileges) steps.push(step("prctl", "set no_new_privs", [PR.SET_NO_NEW_PRIVS, 1, 0, 0, 0]));
+  // Before capabilities are dropped: without no_new_privs, installing a filter needs them. The filter allows the steps
+  // below.
+  if (process.seccomp) {
+    const filter = buildDefaultFilter(plan.architecture, process.capabilities);
+    const program: Argument = { words: [filter.byteLength / 8, filter] };
+    steps.push(step("seccomp", "install seccomp filter", [SECCOMP_SET_MODE_FILTER, 0, program]));
+  }
+  if (dropBounding) {
+    for (const name of capabilityNames) {
+      if (kept.has(name)) continue;
+      // EINVAL: an older kernel does not know the capability.
+      const args = [PR.CAPBSET_DROP, capabilityNumber(name), 0, 0, 0];
+      steps.push(step("prctl", `drop capability ${name}`, args, ["EINVAL"]));
+    }
+  }
+  const groups = new Uint8Array(Uint32Array.from(user.groups).buffer);
+  const { capabilities, workingDirectory } = process;
+  steps.push(
+    // execve takes the capabilities from other users than root. With no_new_privs, a file can grant only those held up to then.
+    step("prctl", "keep capabilities", [PR.SET_KEEPCAPS, 1, 0, 0, 0]),
+    step("setgroups", "set supplementary groups", [user.groups.length, groups]),
+    step("setresgid", `set group ${user.gid}`, [user.gid, user.gid, user.gid]),
+    step("setresuid", `set user ${user.uid}`, [user.uid, user.uid, user.uid]),
+    // As with runc, the user needs no permission for the working directory, which is often /root.
+    setCapabilities([...capabilities, "DAC_OVERRIDE"]),
+    step("chdir", `chdir to cwd ("${workingDirectory}") set in config failed`, [workingDirectory]),
+    setCapabilities(capabilities),
+    step("prctl", "clear ambient capabilities", [PR.CAP_AMBIENT, PR.CAP_AMBIENT_CLEAR_ALL, 0, 0, 0]),
+  );
+  return steps;
+}
+
+function setCapabilities(capabilities: readonly Capability[]): Step {
+  const { header, data } = encodeCapabilities(capabilities);
+  return step("capset", "set capabilities", [header, data]);
+}
+
+/**
+ * Runs before chdir: with an open directory of the host, `workingDir: /proc/self/fd/N` would lead out of the container.
+ */
+export const closeFiles = (statusFd: number): Step[] => [...closeAllBut([statusFd]), keepNoFiles];
+
+/** Looks the command up as `execvp` does. Messages are those of other runtimes. */
+function execute(process: ProcessSpec): Step[] {
+  const [command = ""] = process.argv;
+  const argv = stringList(process.argv);
+  const env = stringList(process.env);
+  if (command.includes("/")) {
+    return [
+      step("newfstatat", `exec: "${command}": stat ${command}`, [AT_FDCWD, command, new Uint8Array(256), 0]),
+      step("faccessat2", `exec: "${command}"`, [AT_FDCWD, command, X_OK, AT_EACCESS]),
+      step("execve", `exec ${command}`, [command, argv, env]),
+    ];
+  }
+  return searchPath(process.env).flatMap((candidate) => {
+    const path = `${candidate}/${command}`;
+    return [
+      step(
+        "faccessat2",
+        `exec: "${path}"`,
+        [AT_FDCWD, path, X_OK, AT_EACCESS],
+        ["ENOENT", "ENOTDIR", "EACCES", "ELOOP"],
+        1,
+      ),
+      // EACCES: a directory of that name.
+      step("execve", `exec ${path}`, [path, argv, env], ["EACCES"]),
+    ];
+  });
+}
+
+function searchPath(env: readonly string[]): readonly string[] {
+  const path = env.findLast((entry) => entry.startsWith("PATH="))?.slice("PATH=".length) || defaultPath;
+  return path.split(":").map((entry) => (entry === "" ? "." : entry));
+}
+
+/** The message for a failed start; `undefined` as step means that no command was found. */
+export function describeFailure(step: Step | undefined, errnoText: string, command: string): string {
+  return step ? `${step.what}: ${errnoText}` : `exec: "${command}": executable file not found in $PATH`;
+}

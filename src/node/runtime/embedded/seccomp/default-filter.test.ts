@@ -1,0 +1,81 @@
+import { describe, expect, test } from "bun:test";
+import { judge } from "../../../../../test/support/seccomp.ts";
+import { resolveCapabilities } from "../capabilities.ts";
+import { buildDefaultFilter } from "./default-filter.ts";
+
+const ALLOW = "allow";
+
+describe("the default seccomp filter", () => {
+  const plain = buildDefaultFilter("x64", resolveCapabilities({ privileged: false, add: [], drop: [] }));
+  const withAdmin = buildDefaultFilter("x64", ["SYS_ADMIN"]);
+  const EPERM = 1;
+  const ENOSYS = 38;
+
+  test("ordinary calls pass", () => {
+    const ordinary = {
+      read: 0,
+      write: 1,
+      clone: 56,
+      execve: 59,
+      socket: 41,
+      setuid: 105,
+      chroot: 161,
+      ptrace: 101,
+      close_range: 436,
+    };
+    for (const number of Object.values(ordinary)) expect(judge(plain, { number })).toBe(ALLOW);
+  });
+
+  test("what reaches the host is denied, and given back with its capability", () => {
+    const denied = {
+      mount: 165,
+      umount2: 166,
+      pivot_root: 155,
+      setns: 308,
+      bpf: 321,
+      reboot: 169,
+      init_module: 175,
+      keyctl: 250,
+      open_tree: 428,
+      io_uring_setup: 425,
+      open_by_handle_at: 304,
+    };
+    for (const number of Object.values(denied)) expect(judge(plain, { number })).toBe(EPERM);
+    expect(judge(withAdmin, { number: denied.mount })).toBe(ALLOW);
+    expect(judge(withAdmin, { number: denied.open_by_handle_at })).toBe(EPERM);
+    expect(judge(buildDefaultFilter("x64", ["SYS_TIME"]), { number: 164 })).toBe(ALLOW);
+  });
+
+  test("namespaces: by flags of clone and unshare; clone3 is not there", () => {
+    for (const flag of [0x20000, 0x2000000, 0x4000000, 0x8000000, 0x10000000, 0x20000000, 0x40000000]) {
+      for (const number of [56, 272]) {
+        expect(judge(plain, { number, args: [flag | 17] })).toBe(EPERM);
+        expect(judge(withAdmin, { number, args: [flag | 17] })).toBe(ALLOW);
+      }
+    }
+    const threadFlags = 0x3d0f00;
+    expect(judge(plain, { number: 56, args: [threadFlags] })).toBe(ALLOW);
+    expect(judge(plain, { number: 435 })).toBe(ENOSYS);
+    expect(judge(withAdmin, { number: 435 })).toBe(ALLOW);
+  });
+
+  test("sockets of the hypervisor, and other ABIs", () => {
+    expect(judge(plain, { number: 41, args: [40] })).toBe(EPERM);
+    expect(judge(plain, { number: 41, args: [2] })).toBe(ALLOW);
+    expect(judge(plain, { number: 1, arch: 0x12345678 })).toBe(ENOSYS);
+    expect(judge(plain, { number: 0x40000000 | 165 })).toBe(ENOSYS);
+    const arm = buildDefaultFilter("arm64", []);
+    expect(judge(arm, { number: 40, arch: 0xc00000b7 })).toBe(EPERM);
+    expect(judge(arm, { number: 64, arch: 0xc00000b7 })).toBe(ALLOW);
+  });
+
+  test("32-bit programs are judged by their own numbers", () => {
+    const x86 = 0x40000003;
+    expect(judge(plain, { number: 1, arch: x86 })).toBe(ALLOW); // exit
+    expect(judge(plain, { number: 165, arch: x86 })).toBe(ALLOW); // getresuid; in 64 bits this is mount
+    for (const number of [21, 22, 52, 288, 357, 342]) expect(judge(plain, { number, arch: x86 })).toBe(EPERM);
+    expect(judge(plain, { number: 120, arch: x86, args: [0x10000000] })).toBe(EPERM);
+    expect(judge(withAdmin, { number: 21, arch: x86 })).toBe(ALLOW);
+    expect(judge(buildDefaultFilter("arm64", []), { number: 311, arch: 0x40000028 })).toBe(EPERM);
+  });
+});
