@@ -366,7 +366,7 @@ function createParts(options: KubeletOptions) {
     ...{ world, runtime, host, events, images, volumes, devices, references, names, podDirectory, logs, features },
     services: () => services.list(),
     machine: () => hostInfo!.machine,
-    defaultSeccomp: (options.seccompDefault ?? true) ? "runtimeDefault" : "unconfined",
+    seccomp: { isDefault: options.seccompDefault ?? true, directory: `${root}/seccomp` },
   });
   const podsApi = new PodsApi();
   const terminations = new TerminationCounts();

@@ -333,7 +333,8 @@ export interface ContainerSecurity {
   /** `NET_ADMIN`, or `ALL`; without `CAP_`. */
   readonly addCapabilities: readonly string[];
   readonly dropCapabilities: readonly string[];
-  readonly seccomp: "runtimeDefault" | "unconfined";
+  /** `path`: a profile on the node, which is read when the container is created. */
+  readonly seccomp: "runtimeDefault" | "unconfined" | { readonly path: string };
   readonly maskedPaths: readonly string[];
   readonly readonlyPaths: readonly string[];
 }

@@ -1,6 +1,6 @@
 /** The part of the contract for single fields of pods: resize, debugging, image volumes, stop signals, groups. */
 import { expect } from "bun:test";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CgroupResources, Runtime } from "../../../src/node/runtime/index.ts";
 import { collectLog, containerStatus, type Context, finish, followUntil, rejection, untilExited } from "./contract.ts";
@@ -32,6 +32,33 @@ export function checkPodFeatures(check: Check): void {
     await runtime.updateContainerResources(containerId, limits(300, 30));
     await runtime.updateSandboxResources(id, limits(300, 30));
     expect(await read()).toBe(`30000\n${30 * mebibyte}\n`);
+  });
+
+  check("a seccomp profile holds for the container and its execs", "real", async ({ harness, runtime, run }) => {
+    const seccomp = { path: join(harness.directory, "no-mkdir.json") };
+    const syscalls = [{ names: ["mkdir", "mkdirat"], action: "SCMP_ACT_ERRNO" }];
+    writeFileSync(seccomp.path, JSON.stringify({ defaultAction: "SCMP_ACT_ALLOW", syscalls }));
+    const script = "mkdir /tmp/new 2>&1 | grep -o 'not permitted'; grep CapPrm /proc/$$/status | cut -f2";
+    for (const [security, capabilities] of [
+      [{}, "00000000a80425fb"],
+      [{ runAsUser: 1000 }, "0000000000000000"],
+      [{ allowPrivilegeEscalation: false }, "00000000a80425fb"],
+    ] as const) {
+      const command = ["sh", "-c", `echo $(${script}) >/dev/shm/main; echo done; exec sleep 999`];
+      const { containerId } = await run({ command, security: { ...security, seccomp } });
+      await followUntil(runtime, containerId, (text) => text.includes("done"));
+      const seen = await shell(runtime, containerId, `cat /dev/shm/main; echo $(${script})`);
+      expect(seen).toBe(`not permitted ${capabilities}\n`.repeat(2));
+    }
+  });
+
+  check("a seccomp profile that is missing or wrong starts nothing", "real", async ({ harness, run }) => {
+    const seccomp = { path: join(harness.directory, "wrong.json") };
+    expect((await rejection(run({ security: { seccomp } }))).message).toContain("no such file");
+    for (const text of ["", "unconfined", "{"]) {
+      writeFileSync(seccomp.path, text);
+      expect((await rejection(run({ security: { seccomp } }))).message).toContain("seccomp");
+    }
   });
 
   check("limits of a container that has exited cannot change", "any", async ({ runtime, run }) => {

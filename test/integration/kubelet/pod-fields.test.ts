@@ -99,6 +99,15 @@ describe("the node", () => {
     expect(await t.runtime.listSandboxes()).toEqual([]);
   });
 
+  test("has seccomp profiles in its directory", async () => {
+    await using t = await startKubelet();
+    await t.createPod("p", {
+      securityContext: { seccompProfile: { type: "Localhost", localhostProfile: "a/b.json" } },
+    });
+    await t.until("p", isReady);
+    expect((await configOf(t)).security.seccomp).toEqual({ path: "/var/lib/kubelet/seccomp/a/b.json" });
+  });
+
   test("warns of fields that have no effect", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { securityContext: { seLinuxOptions: { level: "s0" } } });

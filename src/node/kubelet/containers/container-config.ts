@@ -130,8 +130,14 @@ export interface ContainerConfigInput {
   /** What the devices of the container need, except their mounts, which `mounts` contains. */
   readonly injection: Omit<DeviceInjection, "mounts">;
   readonly machine: Pick<Machine, "memoryBytes" | "hugePages">;
-  /** Of containers that name no profile. */
-  readonly defaultSeccomp: ContainerSecurity["seccomp"];
+  readonly seccomp: NodeSeccomp;
+}
+
+export interface NodeSeccomp {
+  /** Containers that name no profile get `RuntimeDefault`. */
+  readonly isDefault: boolean;
+  /** Has the profiles of the type `Localhost`. */
+  readonly directory: string;
 }
 
 export function containerConfigOf(input: ContainerConfigInput): ContainerConfig {
@@ -224,7 +230,7 @@ const defaultReadonlyPaths = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
 function containerSecurity(
   pod: Pod,
   container: Container,
-  { image, injection, defaultSeccomp }: ContainerConfigInput,
+  { image, injection, seccomp }: ContainerConfigInput,
 ): ContainerSecurity {
   const own: SecurityContext = container.securityContext ?? {};
   const ofPod = specOf(pod).securityContext ?? {};
@@ -232,12 +238,6 @@ function containerSecurity(
   const isUnmasked = privileged || own.procMount === "Unmasked";
   const runAsUser = own.runAsUser ?? ofPod.runAsUser;
   const runAsGroup = own.runAsGroup ?? ofPod.runAsGroup;
-  const seccomp = own.seccompProfile ?? ofPod.seccompProfile;
-  if (seccomp?.type === "Localhost") {
-    throw new ContainerConfigError(
-      `seccomp profile ${JSON.stringify(seccomp.localhostProfile)}: localhost profiles are not supported by this node`,
-    );
-  }
   // Admission has not seen ephemeral containers.
   if (own.appArmorProfile?.type === "Localhost")
     throw new ContainerConfigError("this node applies no AppArmor profiles");
@@ -254,14 +254,18 @@ function containerSecurity(
     ...(ofPod.supplementalGroupsPolicy === "Strict" ? { hasStrictGroups: true } : {}),
     addCapabilities: (own.capabilities?.add ?? []).map(bareCapability),
     dropCapabilities: (own.capabilities?.drop ?? []).map(bareCapability),
-    seccomp: privileged ? "unconfined" : seccomp === undefined ? defaultSeccomp : seccompOf(seccomp),
+    seccomp: privileged ? "unconfined" : seccompOf(own.seccompProfile ?? ofPod.seccompProfile, seccomp),
     maskedPaths: isUnmasked ? [] : defaultMaskedPaths,
     readonlyPaths: isUnmasked ? [] : defaultReadonlyPaths,
   };
 }
 
-const seccompOf = ({ type }: SeccompProfile): ContainerSecurity["seccomp"] =>
-  type === "RuntimeDefault" ? "runtimeDefault" : "unconfined";
+/** Validation keeps `localhostProfile` below the directory. */
+function seccompOf(profile: SeccompProfile | undefined, node: NodeSeccomp): ContainerSecurity["seccomp"] {
+  if (profile === undefined) return node.isDefault ? "runtimeDefault" : "unconfined";
+  if (profile.type === "Localhost") return { path: `${node.directory}/${profile.localhostProfile}` };
+  return profile.type === "RuntimeDefault" ? "runtimeDefault" : "unconfined";
+}
 
 const bareCapability = (name: string): string => name.toUpperCase().replace(/^CAP_/, "");
 

@@ -2,7 +2,6 @@
 import type { Container, EphemeralContainer, Pod, Service } from "../../../api/types/core.v1.ts";
 import type { World } from "../../../lib/base/index.ts";
 import {
-  type ContainerSecurity,
   type ContainerStatus,
   type ImageStatus,
   type Mount,
@@ -19,7 +18,7 @@ import { runHandler } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
 import { imageMountOf } from "../volumes/mounts.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
-import { containerConfigOf } from "./container-config.ts";
+import { containerConfigOf, type NodeSeccomp } from "./container-config.ts";
 import { checkMountsSupported, imageVolumeMountsOf } from "./container-mounts.ts";
 import { type ClusterNames, hostsFileOf } from "./dns.ts";
 import type { DownwardFacts } from "./downward-api.ts";
@@ -43,7 +42,7 @@ export interface ContainerStarterOptions {
   readonly services: () => Iterable<Service>;
   readonly names: ClusterNames;
   readonly machine: () => Machine;
-  readonly defaultSeccomp: ContainerSecurity["seccomp"];
+  readonly seccomp: NodeSeccomp;
   readonly podDirectory: (podUid: string) => string;
   readonly logs: PodLogs;
 }
@@ -159,12 +158,11 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const injection = { ...claimed, devices: [...claimed.devices, ...volumes.devicesOf(pod, container)] };
     const own = [...(await volumes.mountsOf(pod, container, env, features)), ...injection.mounts];
     const mounts = [...own, ...(await kubeletMounts(request, own))];
-    const machine = options.machine();
-    const { defaultSeccomp } = options;
     const config = containerConfigOf({
       ...{ pod, container, attempt, round, image, env, mounts, imageMounts, injection },
       targetContainerId: targetOf(request),
-      ...{ machine, defaultSeccomp },
+      machine: options.machine(),
+      seccomp: options.seccomp,
     });
     if (leftover !== undefined) await runtime.removeContainer(leftover);
     return runtime.createContainer(sandboxId, config);

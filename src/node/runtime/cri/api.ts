@@ -33,13 +33,13 @@ export const recordOf = (entries: Entries): Record<string, string> =>
 
 export const namespaceModes = { pod: 0, container: 1, node: 2, target: 3 } as const;
 export const propagations = { private: 0, hostToContainer: 1, bidirectional: 2 } as const;
-export const profileTypes = { runtimeDefault: 0, unconfined: 1 } as const;
+export const profileTypes = { runtimeDefault: 0, unconfined: 1, localhost: 2 } as const;
 export const sandboxStates = ["ready", "notReady"] as const;
 export const containerStates = ["created", "running", "exited", "unknown"] as const;
 export const cgroupDrivers = ["systemd", "cgroupfs"] as const;
 
 const NamespaceOption = message({ network: int(1), pid: int(2), ipc: int(3), targetId: string(4) });
-const SecurityProfile = message({ profileType: int(1) });
+const SecurityProfile = message({ profileType: int(1), localhostRef: string(2) });
 const ImageSpec = message({ image: string(1), userSpecifiedImage: string(18) });
 const SandboxMetadata = message({ name: string(1), uid: string(2), namespace: string(3), attempt: int(4) });
 const ContainerMetadata = message({ name: string(1), attempt: int(2) });

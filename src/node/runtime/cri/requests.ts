@@ -129,7 +129,10 @@ function securityOf({ security, targetContainerId }: ContainerConfig, context: C
     namespaceOptions: { ...namespacesOf(context.sandbox), ...target },
     readonlyRootfs: security.readOnlyRootFilesystem,
     noNewPrivs: !security.allowPrivilegeEscalation,
-    seccomp: { profileType: profileTypes[security.seccomp] },
+    seccomp:
+      typeof security.seccomp === "string"
+        ? { profileType: profileTypes[security.seccomp] }
+        : { profileType: profileTypes.localhost, localhostRef: security.seccomp.path },
     supplementalGroupsPolicy: security.hasStrictGroups ? 1 : 0,
   };
 }

@@ -1,6 +1,6 @@
 /** Create options of the Docker API for sandboxes and containers. Pure. */
 import type { ContainerCreateOptions, MountSettings } from "dockerode";
-import type { CgroupResources, ContainerConfig, SandboxConfig } from "../types.ts";
+import { type CgroupResources, type ContainerConfig, RuntimeError, type SandboxConfig } from "../types.ts";
 import { pauseCommand, pauseImage } from "./pause-image.ts";
 
 /** Labels of the runtime's containers. They hold everything that a status shows and that Docker does not know. */
@@ -77,6 +77,8 @@ export interface ContainerContext {
   /** Path of the file that is mounted over the container's /etc/resolv.conf. */
   readonly resolvConf: string;
   readonly daemon: DaemonFacts;
+  /** The text of the seccomp profile, if the container names a file. */
+  readonly seccompProfile?: string | undefined;
 }
 
 export function containerOptions(config: ContainerConfig, context: ContainerContext): ContainerCreateOptions {
@@ -127,6 +129,7 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
       GroupAdd: security.supplementalGroups.map(String),
       SecurityOpt: [
         ...(security.seccomp === "unconfined" ? ["seccomp=unconfined"] : []),
+        ...(context.seccompProfile === undefined ? [] : [seccompOption(context.seccompProfile)]),
         ...(security.allowPrivilegeEscalation ? [] : ["no-new-privileges:true"]),
       ],
       MaskedPaths: [...security.maskedPaths],
@@ -135,6 +138,12 @@ export function containerOptions(config: ContainerConfig, context: ContainerCont
       RestartPolicy: { Name: "no" },
     },
   };
+}
+
+/** Docker would run the container without a filter if the profile were empty, or the word `unconfined`. */
+function seccompOption(profile: string): string {
+  if (/^\s*\{[^]*"defaultAction"\s*:\s*"SCMP_ACT_/.test(profile)) return `seccomp=${profile}`;
+  throw new RuntimeError("CreateFailed", "invalid seccomp profile: it must be a JSON object with a defaultAction");
 }
 
 /** In an update, Docker leaves a setting of 0 as it is. */

@@ -11,6 +11,7 @@ import {
 import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
+import { instructionBytes } from "./seccomp/program.ts";
 import { type Argument, closeAllBut, keepNoFiles, resetSignals, type Step, step, stringList } from "./steps.ts";
 
 export interface LastStepsPlan {
@@ -22,7 +23,15 @@ export interface LastStepsPlan {
 
 /** `dropBounding`: the process can never get other capabilities than its own. */
 export function becomeProcess(plan: LastStepsPlan, dropBounding: boolean): Step[] {
-  return [...becomeUser(plan, dropBounding), ...execute(plan.process)];
+  const { seccompFilter } = plan.process;
+  // The filter of a profile comes last, so that it has to allow no other call than execve.
+  const confine = seccompFilter === undefined ? [] : [installFilter(Uint8Array.fromBase64(seccompFilter))];
+  return [...becomeUser(plan, dropBounding), ...execute(plan.process, confine)];
+}
+
+function installFilter(filter: Uint8Array): Step {
+  const program: Argument = { words: [filter.byteLength / instructionBytes, filter] };
+  return step("seccomp", "install seccomp filter", [SECCOMP_SET_MODE_FILTER, 0, program]);
 }
 
 function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
@@ -31,13 +40,11 @@ function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
   const kept = new Set(process.capabilities);
   const steps: Step[] = [...resetSignals(), ...closeFiles(plan.statusFd)];
   if (process.noNewPrivileges) steps.push(step("prctl", "set no_new_privs", [PR.SET_NO_NEW_PRIVS, 1, 0, 0, 0]));
-  // Before capabilities are dropped: without no_new_privs, installing a filter needs them. The filter allows the steps
-  // below.
-  if (process.seccomp) {
-    const filter = buildDefaultFilter(plan.architecture, process.capabilities);
-    const program: Argument = { words: [filter.byteLength / 8, filter] };
-    steps.push(step("seccomp", "install seccomp filter", [SECCOMP_SET_MODE_FILTER, 0, program]));
-  }
+  // Before capabilities are dropped: without no_new_privs, installing a filter needs them. The default filter allows
+  // the steps below.
+  const hasProfile = process.seccompFilter !== undefined;
+  if (process.seccomp && !hasProfile)
+    steps.push(installFilter(buildDefaultFilter(plan.architecture, process.capabilities)));
   if (dropBounding) {
     for (const name of capabilityNames) {
       if (kept.has(name)) continue;
@@ -47,7 +54,10 @@ function becomeUser(plan: LastStepsPlan, dropBounding: boolean): Step[] {
     }
   }
   const groups = new Uint8Array(Uint32Array.from(user.groups).buffer);
-  const { capabilities, workingDirectory } = process;
+  const { workingDirectory } = process;
+  // SYS_ADMIN stays for the filter of a profile. It is not in the bounding set, so execve takes it.
+  const capabilities: readonly Capability[] =
+    hasProfile && !process.noNewPrivileges ? [...process.capabilities, "SYS_ADMIN"] : process.capabilities;
   steps.push(
     // execve takes the capabilities from other users than root. With no_new_privs, a file can grant only those held up to then.
     step("prctl", "keep capabilities", [PR.SET_KEEPCAPS, 1, 0, 0, 0]),
@@ -73,8 +83,8 @@ function setCapabilities(capabilities: readonly Capability[]): Step {
  */
 export const closeFiles = (statusFd: number): Step[] => [...closeAllBut([statusFd]), keepNoFiles];
 
-/** Looks the command up as `execvp` does. Messages are those of other runtimes. */
-function execute(process: ProcessSpec): Step[] {
+/** Looks the command up as `execvp` does. Messages are those of other runtimes. `confine` runs just before execve. */
+function execute(process: ProcessSpec, confine: readonly Step[]): Step[] {
   const [command = ""] = process.argv;
   const argv = stringList(process.argv);
   const env = stringList(process.env);
@@ -82,6 +92,7 @@ function execute(process: ProcessSpec): Step[] {
     return [
       step("newfstatat", `exec: "${command}": stat ${command}`, [AT_FDCWD, command, new Uint8Array(256), 0]),
       step("faccessat2", `exec: "${command}"`, [AT_FDCWD, command, X_OK, AT_EACCESS]),
+      ...confine,
       step("execve", `exec ${command}`, [command, argv, env]),
     ];
   }
@@ -93,8 +104,9 @@ function execute(process: ProcessSpec): Step[] {
         `exec: "${path}"`,
         [AT_FDCWD, path, X_OK, AT_EACCESS],
         ["ENOENT", "ENOTDIR", "EACCES", "ELOOP"],
-        1,
+        confine.length + 1,
       ),
+      ...confine,
       // EACCES: a directory of that name.
       step("execve", `exec ${path}`, [path, argv, env], ["EACCES"]),
     ];

@@ -3,6 +3,8 @@ import { resolveCapabilities } from "./capabilities.ts";
 import { defaultPath, parseSignal, signals } from "../../../lib/linux/index.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";
 import type { ProcessSpec } from "./records.ts";
+import { buildProfileFilter } from "./seccomp/profile-filter.ts";
+import { type ProfileContext, readProfile } from "./seccomp/profile.ts";
 import { resolveUser } from "./users.ts";
 
 /** The part of an OCI image configuration that says how to run it. */
@@ -23,6 +25,8 @@ export interface ProcessContext {
   readonly hostname: string;
   readonly passwd: string;
   readonly group: string;
+  /** The text of the profile that `config` names, and the machine. Absent: it names none. */
+  readonly seccompProfile?: { readonly text: string } & Omit<ProfileContext, "capabilities">;
 }
 
 export function resolveProcess(context: ProcessContext): ProcessSpec {
@@ -42,18 +46,32 @@ export function resolveProcess(context: ProcessContext): ProcessSpec {
       group: context.group,
     });
     const { privileged, addCapabilities: add, dropCapabilities: drop } = security;
+    const capabilities = resolveCapabilities({ privileged, add, drop });
     return {
       argv,
       env: resolveEnvironment(context, user.home),
       workingDirectory: config.workingDirectory || image.workingDirectory || "/",
       user,
-      capabilities: resolveCapabilities({ privileged, add, drop }),
+      capabilities,
       noNewPrivileges: !security.allowPrivilegeEscalation && !privileged,
-      seccomp: security.seccomp === "runtimeDefault" && !privileged,
+      seccomp: security.seccomp !== "unconfined" && !privileged,
+      ...compileProfile(context, capabilities),
     };
   } catch (error) {
     if (error instanceof RangeError) throw new RuntimeError("CreateFailed", error.message, error);
     throw error;
+  }
+}
+
+function compileProfile({ config, seccompProfile }: ProcessContext, capabilities: readonly string[]) {
+  const { seccomp, privileged } = config.security;
+  if (typeof seccomp === "string" || privileged) return {};
+  const { text, ...machine } = seccompProfile!;
+  try {
+    return { seccompFilter: buildProfileFilter(readProfile(text, { ...machine, capabilities })).toBase64() };
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new RuntimeError("CreateFailed", `invalid seccomp profile "${seccomp.path}": ${error.message}`, error);
   }
 }
 

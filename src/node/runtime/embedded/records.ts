@@ -74,6 +74,8 @@ export interface ProcessSpec {
   readonly capabilities: readonly Capability[];
   readonly noNewPrivileges: boolean;
   readonly seccomp: boolean;
+  /** `struct sock_filter[]` in base64. Absent: the default filter. */
+  readonly seccompFilter?: string;
 }
 
 /** The state of a container. The shim writes it atomically, also while no agent runs. */

@@ -35,6 +35,7 @@ import {
   type SandboxConfig,
   type SandboxStatus,
 } from "../../types.ts";
+import { readSeccompProfile } from "../../edge/seccomp-profile.ts";
 import { DockerContainers } from "./containers.ts";
 import {
   containerName,
@@ -198,6 +199,7 @@ class DockerRuntime implements Runtime {
       sandbox,
       resolvConf: join(directory, "resolv.conf"),
       daemon: this.#daemon,
+      seccompProfile: await readSeccompProfile(config.security),
     };
     const id = await this.#create(containerName(this.#owner, sandboxId, config), containerOptions(config, context));
     await this.#containers.refresh(id);

@@ -39,8 +39,10 @@ export const EPERM = verdicts.errno + 1;
 export const ENOSYS = verdicts.errno + 38;
 
 export const LOAD = 0x20;
+export const AND = 0x54;
 export const JUMP = 0x05;
 export const JEQ = 0x15;
+export const JGT = 0x25;
 export const JGE = 0x35;
 export const JSET = 0x45;
 const RETURN = 0x06;

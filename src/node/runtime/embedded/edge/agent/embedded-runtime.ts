@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { release } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import {
   type Cancel,
@@ -16,7 +17,7 @@ import {
   Semaphore,
   type World,
 } from "../../../../../lib/base/index.ts";
-import { measureDiskUsage } from "../../../../../lib/linux/edge/index.ts";
+import { architecture, measureDiskUsage } from "../../../../../lib/linux/edge/index.ts";
 import type { PodNetwork } from "../../../../network/index.ts";
 import { readNodeStats } from "../../../edge/node-stats.ts";
 import { logFilesOf, measureLog } from "../../../logs/edge/log-files.ts";
@@ -49,6 +50,7 @@ import { readJson, StateFiles, writeJson } from "../files.ts";
 import { layersOf, resolveImageMount, rootChangesOf } from "./image-mounts.ts";
 import { checkHost, readHostFacts } from "./preflight.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
+import { readSeccompProfile } from "../../../edge/seccomp-profile.ts";
 import { resolveProcess, resolveStopSignal } from "../../process-spec.ts";
 import { type ContainerEntry, newSandboxRecord, Sandbox, type SandboxHost } from "./sandbox.ts";
 import {
@@ -271,6 +273,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 
   async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
     return this.#locks.run(sandboxId, async () => {
+      const profile = await readSeccompProfile(config.security);
       const host = this.#started();
       const sandbox = this.#sandbox(sandboxId);
       const existing = [...sandbox.containers.values()].find(
@@ -297,6 +300,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
           hostname: sandbox.hostname,
           passwd: this.images.readFile(image, "etc/passwd"),
           group: this.images.readFile(image, "etc/group"),
+          ...(profile === undefined
+            ? {}
+            : { seccompProfile: { text: profile, architecture: architecture(), kernel: release() } }),
         }),
         stopSignal: resolveStopSignal(config, image.process),
       };
