@@ -24,6 +24,7 @@ export {
   authenticationConfiguration,
   authenticationProblems,
 } from "./authn/configuration.ts";
+export { workerGroup, workerOf } from "./authn/worker-group.ts";
 export type { JwtIssuer } from "./authn/jwt/issuer.ts";
 export { allAlgorithms as jwtAlgorithms } from "./authn/jwt/signature.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";

@@ -5,7 +5,8 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { authorityFiles, type ClusterPki, signCertificate } from "../../lib/pki/index.ts";
-import { type JoinAnswer, nodeGroup, type NodeRecord, type WorkerKeys } from "../../store/cluster/index.ts";
+import { workerGroup } from "../../apiserver/index.ts";
+import { type JoinAnswer, type NodeRecord, type WorkerKeys } from "../../store/cluster/index.ts";
 import type { DataPaths } from "../config/paths.ts";
 import type { ServingNames } from "./kubelet-names.ts";
 
@@ -22,7 +23,7 @@ export async function workerFiles(
   const signClient = (key: string, commonName: string, ...groups: readonly string[]) =>
     signCertificate(pki.ca, key, {
       ...{ ...times, commonName, usages: ["client"] },
-      organizations: [...groups, nodeGroup(name)],
+      organizations: [...groups, workerGroup(name)],
     });
   const [server, kubelet, proxy, dns] = await Promise.all([
     signCertificate(pki.kubeletCa, keys["kubelet-server"], {

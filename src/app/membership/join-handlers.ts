@@ -1,11 +1,11 @@
 /** Joining: the certificate of the CA, the join request, and the files of a worker that becomes a server. */
 import { type ApiError, badRequest, tooManyRequests, unauthorized } from "../../api/index.ts";
 import { type Authority, authorityFiles, fingerprintOf, isPublicKey, keyProof, seal } from "../../lib/pki/index.ts";
+import { workerGroup } from "../../apiserver/index.ts";
 import {
   JoinRefusal,
   type JoinRequest,
   joinText,
-  nodeGroup,
   type PublicAuthorities,
   readAuthorities,
   readNode,
@@ -72,7 +72,7 @@ export async function renewCertificates(call: ClusterCall): Promise<Response> {
  */
 export async function sendServerFiles(call: ClusterCall): Promise<Response> {
   const { name, role, memberId, isEligible } = await findNodeRecord(call, callingNode(call) ?? "");
-  if (!call.request.user.groups.includes(nodeGroup(name))) throw conflict(`this is not the worker ${name}`);
+  if (!call.request.user.groups.includes(workerGroup(name))) throw conflict(`this is not the worker ${name}`);
   if (role !== "server" || !isEligible) throw conflict(`${name} is a worker, and shall be one`);
   return new Response(promotionFormat.pack({ memberId, files: call.serverFiles() }));
 }

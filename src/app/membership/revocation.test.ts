@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import { nodeGroup, type NodeRecord, putNode } from "../../store/cluster/index.ts";
+import { workerGroup } from "../../apiserver/index.ts";
+import { type NodeRecord, putNode } from "../../store/cluster/index.ts";
 import { createMemoryStorage } from "../../store/mvcc/index.ts";
 import { isAccepted } from "./revocation.ts";
 
@@ -19,11 +20,11 @@ test("who has the name of a joined node needs its key, with and without the grou
   await putNode(storage, { ...record, name: "m1", role: "server" });
   const ask = (name: string, publicKey: string, ...more: readonly string[]) =>
     isAccepted(storage, { username: `system:node:${name}`, groups: ["system:nodes", ...more], publicKey });
-  expect(await ask("w1", "kubelet-key", nodeGroup("w1"))).toBe(true);
-  expect(await ask("w1", "other-key", nodeGroup("w1"))).toBe(false);
+  expect(await ask("w1", "kubelet-key", workerGroup("w1"))).toBe(true);
+  expect(await ask("w1", "other-key", workerGroup("w1"))).toBe(false);
   expect(await ask("w1", "other-key")).toBe(false);
   expect(await ask("m1", "any-key")).toBe(false);
-  expect(await ask("gone", "kubelet-key", nodeGroup("gone"))).toBe(false);
+  expect(await ask("gone", "kubelet-key", workerGroup("gone"))).toBe(false);
   // The API server knows the keys of kubelets that have not joined.
   expect(await ask("upstream", "any-key")).toBeUndefined();
   expect(isAccepted(storage, { username: "ada", groups: ["dev"], publicKey: "any-key" })).toBeUndefined();

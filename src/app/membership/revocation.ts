@@ -1,6 +1,6 @@
 /** Which client certificates of nodes are accepted. */
-import type { CertificateUser } from "../../apiserver/index.ts";
-import { nodeGroupPrefix, readNode } from "../../store/cluster/index.ts";
+import { type CertificateUser, workerOf } from "../../apiserver/index.ts";
+import { readNode } from "../../store/cluster/index.ts";
 import type { Storage } from "../../store/mvcc/index.ts";
 
 /**
@@ -12,7 +12,7 @@ export function isAccepted(
   storage: Storage,
   { username, groups, publicKey }: CertificateUser,
 ): Promise<boolean | undefined> | undefined {
-  const worker = groups.find((each) => each.startsWith(nodeGroupPrefix))?.slice(nodeGroupPrefix.length);
+  const worker = workerOf(groups);
   const name = worker ?? (groups.includes("system:nodes") ? /^system:node:(.+)$/.exec(username)?.[1] : undefined);
   if (name === undefined || publicKey === undefined) return undefined;
   const hasKey = async (serializable: boolean): Promise<boolean | undefined> => {

@@ -41,8 +41,6 @@ export type {
 export {
   decodeRecord,
   encodeRecord,
-  nodeGroup,
-  nodeGroupPrefix,
   nodeKey,
   nodePrefix,
   nodePrefixEnd,

@@ -41,13 +41,6 @@ export type WorkerCertificate = (typeof workerCertificates)[number];
 /** Public keys, SPKI PEM. */
 export type WorkerKeys = Readonly<Record<WorkerCertificate, string>>;
 
-/**
- * A group in the client certificates of a worker. Such a certificate is valid as long as the record of the node has its
- * key.
- */
-export const nodeGroup = (name: string): string => nodeGroupPrefix + name;
-export const nodeGroupPrefix = "kubun:node:";
-
 export const nodePrefix = "/kubun/nodes/";
 export const nodePrefixEnd = "/kubun/nodes0";
 export const nodeKey = (name: string): string => nodePrefix + name;

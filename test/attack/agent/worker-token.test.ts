@@ -5,7 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { joinAnswerFormat } from "../../../src/app/membership/cluster-call.ts";
 import { keyProof, publicKeyOf, signCertificate } from "../../../src/lib/pki/index.ts";
-import { clusterPaths, nodeGroup, renewalText } from "../../../src/store/cluster/index.ts";
+import { workerGroup } from "../../../src/apiserver/index.ts";
+import { clusterPaths, renewalText } from "../../../src/store/cluster/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
@@ -154,7 +155,7 @@ describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => 
     const ca = { certificate: read(first, "ca.crt"), key: read(first, "ca.key") };
     for (const name of ["kubelet", "proxy", "dns"]) {
       const ended = await signCertificate(ca, publicKeyOf(read(worker, `${name}.key`)), {
-        ...{ commonName: "system:node:n5", organizations: ["system:nodes", nodeGroup("n5")], usages: ["client"] },
+        ...{ commonName: "system:node:n5", organizations: ["system:nodes", workerGroup("n5")], usages: ["client"] },
         ...{ nowMs: Date.now() - 400 * 86_400_000, validDays: 365 },
       });
       writeFileSync(join(worker.dataDirectory, "pki", `${name}.crt`), ended);

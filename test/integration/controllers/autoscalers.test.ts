@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { resourceReferences } from "../../../src/api/client/index.ts";
 import { findCondition, noTraffic, serviceTraffic } from "../../../src/api/index.ts";
 import type { HorizontalPodAutoscalerSpec } from "../../../src/api/types/autoscaling.v2.ts";
-import { nodeGroup } from "../../../src/store/cluster/index.ts";
+import { workerGroup } from "../../../src/apiserver/index.ts";
 import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
 import { exposeWeb } from "./traffic.ts";
 
@@ -80,7 +80,7 @@ test("a worker can write and remove only the traffic reports of its own proxies"
   await cluster.until(web.spec, web.informer);
   const write = (node: string, reports: object | null) =>
     cluster
-      .clientAs({ username: "system:kube-proxy", groups: [nodeGroup(node), "system:authenticated"] })
+      .clientAs({ username: "system:kube-proxy", groups: [workerGroup(node), "system:authenticated"] })
       .patch(
         serviceTraffic,
         { name: "web", namespace: "default" },

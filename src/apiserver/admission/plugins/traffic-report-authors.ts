@@ -3,11 +3,10 @@
  * proxies have one user name, but the certificates of a worker have a group with the name of their node.
  */
 import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "../../../api/index.ts";
-import { ownGroupPrefix } from "../../authn/token-authenticator.ts";
+import { workerOf } from "../../authn/worker-group.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
 const resource = { group: serviceTraffic.group, resource: serviceTraffic.plural };
-const workerGroupPrefix = `${ownGroupPrefix}node:`;
 const proxies = ["proxy", "ingress"];
 
 export const trafficReportAuthors: AdmissionPlugin = {
@@ -16,7 +15,7 @@ export const trafficReportAuthors: AdmissionPlugin = {
   operations: ["UPDATE"],
   matches: forResource(resource, "status"),
   validate({ name, object, old, user }) {
-    const node = user.groups.find((each) => each.startsWith(workerGroupPrefix))?.slice(workerGroupPrefix.length);
+    const node = workerOf(user.groups);
     if (node === undefined) return;
     const [next, before] = [object, old].map((each) => (each as ServiceTraffic).status?.reports ?? {});
     const own = proxies.map((proxy) => `${node}/${proxy}`);
