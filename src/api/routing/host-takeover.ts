@@ -3,8 +3,9 @@
  * another namespace. This file finds such changes. Pure.
  */
 import { type Gateway, gatewayGroup, type GatewayRoute } from "../bundled/index.ts";
-import { keyOf } from "../index.ts";
+import { keyOf, type KubeObject } from "../index.ts";
 import type { Ingress } from "../types/networking.v1.ts";
+import { admitsNamespace } from "./gateway/listeners.ts";
 import { hostsOf } from "./gateway/plan.ts";
 import { planIngresses } from "./ingress.ts";
 import type { HostOwner } from "./route.ts";
@@ -14,34 +15,42 @@ export interface HostObjects {
   readonly ingresses: readonly Ingress[];
   readonly gateways: readonly Gateway[];
   readonly routes: readonly GatewayRoute[];
+  readonly namespaces: { get(name: string): KubeObject | undefined };
 }
 
 export interface HostClaim extends HostOwner {
   readonly host: string;
   /** The key of the Gateway. Undefined for an Ingress. */
   readonly gateway?: string;
+  /** False for a route whose namespace the listener does not admit. Any namespace can write such a route, so it owns no host. */
+  readonly isAdmitted: boolean;
 }
 
 /** A route counts also while its Gateway refuses it, because that can change without a write to either of them. */
-export function claimsOf({ ingresses, gateways, routes }: HostObjects): readonly HostClaim[] {
+export function claimsOf({ ingresses, gateways, routes, namespaces }: HostObjects): readonly HostClaim[] {
   const byKey = new Map(gateways.map((gateway) => [keyOf(gateway), gateway]));
   const ofRoute = ({ metadata: { namespace = "", creationTimestamp: since = "" }, spec }: GatewayRoute) =>
     (spec.parentRefs ?? [])
       .filter(({ group = gatewayGroup, kind = "Gateway" }) => group === gatewayGroup && kind === "Gateway")
       .flatMap((parent) => {
-        const gateway = `${parent.namespace ?? namespace}/${parent.name}`;
-        const listeners = byKey.get(gateway)?.spec.listeners ?? [];
-        const hosts = new Set(listeners.flatMap(({ hostname }) => hostsOf(hostname, spec.hostnames ?? [])));
-        return [...hosts].filter((host) => host !== "").map((host) => ({ host, namespace, since, gateway }));
+        const key = `${parent.namespace ?? namespace}/${parent.name}`;
+        const gateway = byKey.get(key);
+        if (gateway === undefined) return [];
+        return gateway.spec.listeners.flatMap((listener) => {
+          const isAdmitted = admitsNamespace({ gateway, listener }, namespace, namespaces);
+          const hosts = hostsOf(listener.hostname, spec.hostnames ?? []).filter((host) => host !== "");
+          return hosts.map((host) => ({ host, namespace, since, gateway: key, isAdmitted }));
+        });
       });
   return [
-    ...[...planIngresses(ingresses).owners].map(([host, owner]) => ({ host, ...owner })),
+    ...[...planIngresses(ingresses).owners].map(([host, owner]) => ({ host, ...owner, isAdmitted: true })),
     ...routes.flatMap(ofRoute),
   ];
 }
 
 export function addedClaims(before: readonly HostClaim[], after: readonly HostClaim[]): readonly HostClaim[] {
-  const idOf = ({ host, namespace, since, gateway }: HostClaim) => [host, namespace, since, gateway].join(" ");
+  const idOf = ({ host, namespace, since, gateway, isAdmitted }: HostClaim) =>
+    [host, namespace, since, gateway, isAdmitted].join(" ");
   const known = new Set(before.map(idOf));
   return after.filter((claim) => !known.has(idOf(claim)));
 }
@@ -49,7 +58,7 @@ export function addedClaims(before: readonly HostClaim[], after: readonly HostCl
 /** The present claim that would lose its host. Routes of one Gateway share its hosts, as the Gateway API requires. */
 export function displacedClaim(present: readonly HostClaim[], added: readonly HostClaim[]): HostClaim | undefined {
   const owners = new Map<string, HostClaim>();
-  for (const claim of present) {
+  for (const claim of present.filter(({ isAdmitted }) => isAdmitted)) {
     const owner = owners.get(claim.host);
     if (owner === undefined || claim.since < owner.since) owners.set(claim.host, claim);
   }

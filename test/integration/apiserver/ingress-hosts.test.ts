@@ -56,4 +56,19 @@ test("no change of a route, a Gateway or an Ingress takes a host from another na
   // Routes of one Gateway share its hosts.
   const parentRefs = [{ namespace: "kube-public", name: "blog" }];
   expect(await patch(`${routes}/named`, { parentRefs, hostnames: ["blog.test"] })).toBe("done");
+
+  // The Gateway does not admit that route, so the route gives its namespace no right to the host.
+  const refusal = "the host blog.test belongs to the namespace kube-public";
+  expect(await patch(`${ingresses}/old`, ingress("blog.test"))).toBe(refusal);
+  for (const [excluded, expected] of [
+    ["default", refusal],
+    ["kube-system", "done"],
+  ]) {
+    const matchExpressions = [{ key: "kubernetes.io/metadata.name", operator: "NotIn", values: [excluded] }];
+    const allowedRoutes = { namespaces: { from: "Selector", selector: { matchExpressions } } };
+    expect(await patch(`${ofVictim(gateways)}/blog`, { listeners: [{ ...listeners()[0], allowedRoutes }] })).toBe(
+      "done",
+    );
+    expect(await patch(`${routes}/named`, { parentRefs: [{ name: "old" }] })).toBe(expected!);
+  }
 });

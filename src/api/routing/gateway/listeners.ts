@@ -1,5 +1,6 @@
 /** Which listeners of a Gateway work, and what is wrong with the others. Pure. */
 import { type Gateway, type GatewayListener, gatewayGroup, type RouteKind } from "../../bundled/index.ts";
+import { selectorFromLabelSelector, selectorMatches } from "../../index.ts";
 import type { RouteCertificate } from "../route.ts";
 import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";
 
@@ -105,4 +106,19 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
     });
   }
   return { certificates, problem: undefined };
+}
+
+/** Whether `allowedRoutes` of the listener includes routes of the namespace. */
+export function admitsNamespace(
+  { gateway, listener }: Pick<JudgedListener, "gateway" | "listener">,
+  namespace: string,
+  namespaces: Pick<GatewayFacts["namespaces"], "get">,
+): boolean {
+  const { from = "Same", selector = {} } = listener.allowedRoutes?.namespaces ?? {};
+  if (from === "All") return true;
+  if (from === "Same") return namespace === gateway.metadata.namespace;
+  return (
+    from === "Selector" &&
+    selectorMatches(selectorFromLabelSelector(selector), namespaces.get(namespace)?.metadata.labels ?? {})
+  );
 }

@@ -6,13 +6,13 @@ import {
   type ParentReference,
   type RouteKind,
 } from "../../bundled/index.ts";
-import { keyOf, selectorFromLabelSelector, selectorMatches } from "../../index.ts";
+import { keyOf } from "../../index.ts";
 import { byAge } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
 import type { HostOwner, Route, RouteCertificate } from "../route.ts";
 import { type Finding, finding, type GatewayFacts, hasAutomaticCertificates, isServedGateway } from "./facts.ts";
 import { HostClaims } from "./host-claims.ts";
-import { type JudgedListener, judgeListeners } from "./listeners.ts";
+import { admitsNamespace, type JudgedListener, judgeListeners } from "./listeners.ts";
 import { ownPortsOf, ownServiceOf } from "./own-address.ts";
 import { type JudgedRules, judgeRules, type RouteKindName, type RuleRoute } from "./rules.ts";
 
@@ -218,21 +218,8 @@ function acceptedOf(listeners: readonly JudgedListener[]): Finding {
   );
 }
 
-function isAllowed(
-  { gateway, listener, kinds }: JudgedListener,
-  kind: string,
-  { metadata: { namespace = "" } }: GatewayRoute,
-  { namespaces }: GatewayFacts,
-): boolean {
-  if (!kinds.some((each) => each.kind === kind)) return false;
-  const { from = "Same", selector = {} } = listener.allowedRoutes?.namespaces ?? {};
-  if (from === "All") return true;
-  if (from === "Same") return namespace === gateway.metadata.namespace;
-  return (
-    from === "Selector" &&
-    selectorMatches(selectorFromLabelSelector(selector), namespaces.get(namespace)?.metadata.labels ?? {})
-  );
-}
+const isAllowed = (at: JudgedListener, kind: string, { metadata }: GatewayRoute, facts: GatewayFacts): boolean =>
+  at.kinds.some((each) => each.kind === kind) && admitsNamespace(at, metadata.namespace ?? "", facts.namespaces);
 
 /** The hosts that both the listener and the route name. */
 export function hostsOf(listener = "", hostnames: readonly string[]): readonly string[] {

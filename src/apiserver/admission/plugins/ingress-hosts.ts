@@ -26,19 +26,20 @@ type Guarded = keyof typeof guarded;
 
 export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
   const all = (plural: Guarded) => list(guarded[plural], "") as readonly KubeObject[];
-  const classes = (group: string, resource: string) => ({
+  const byName = (group: string, resource: string) => ({
     get: (name: string) => get({ group, resource }, { namespace: "", name }) as never,
   });
   const claimsAmong = (objectsOf: typeof all) =>
     claimsOf({
       ingresses: servedIngresses(
         { list: () => objectsOf("ingresses") as readonly Ingress[] },
-        classes(networking, "ingressclasses"),
+        byName(networking, "ingressclasses"),
       ),
       gateways: (objectsOf("gateways") as readonly Gateway[]).filter((each) =>
-        isServedGateway(each, classes(gatewayGroup, "gatewayclasses")),
+        isServedGateway(each, byName(gatewayGroup, "gatewayclasses")),
       ),
       routes: [...objectsOf("httproutes"), ...objectsOf("grpcroutes")] as unknown as HostObjects["routes"],
+      namespaces: byName("", "namespaces"),
     });
   /** The claims that depend on one object: a route needs the Gateways, and a Gateway the routes. */
   const claimsThrough = (plural: Guarded, object: KubeObject | undefined) =>
