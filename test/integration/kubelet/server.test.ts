@@ -229,14 +229,15 @@ describe("exec", () => {
   });
 });
 
+async function upgrade(path: string, protocol: string): Promise<SpdyConnection> {
+  const headers = new Headers({ Upgrade: "SPDY/3.1", "X-Stream-Protocol-Version": protocol });
+  const answer = await createKubeletConnector(identity).upgrade(target(), path, headers);
+  if (answer instanceof Response) throw new Error(`refused: ${await answer.text()}`);
+  expect(answer.headers.get("X-Stream-Protocol-Version")).toBe(protocol);
+  return new SpdyConnection(answer.stream, { role: "client", onStream: () => undefined });
+}
+
 test("exec and port-forward work over SPDY without WebSocket, as with older versions of kubectl", async () => {
-  const upgrade = async (path: string, protocol: string) => {
-    const headers = new Headers({ Upgrade: "SPDY/3.1", "X-Stream-Protocol-Version": protocol });
-    const answer = await createKubeletConnector(identity).upgrade(target(), path, headers);
-    if (answer instanceof Response) throw new Error(`refused: ${await answer.text()}`);
-    expect(answer.headers.get("X-Stream-Protocol-Version")).toBe(protocol);
-    return new SpdyConnection(answer.stream, { role: "client", onStream: () => undefined });
-  };
   const exec = await upgrade("/exec/default/web/app?input=1&output=1&command=cat", "v4.channel.k8s.io");
   const error = await exec.open({ streamtype: "error" });
   const stdin = await exec.open({ streamtype: "stdin" });
@@ -257,6 +258,16 @@ test("exec and port-forward work over SPDY without WebSocket, as with older vers
   await data.end();
   expect(await new Response(data.readable).text()).toBe("echo x");
   await forward.close();
+});
+
+test.each(["resize", "stderr"])("exec with a terminal starts when the last stream of SPDY is %s", async (last) => {
+  const exec = await upgrade("/exec/default/web/app?output=1&error=1&tty=1&command=hello", "v4.channel.k8s.io");
+  const error = await exec.open({ streamtype: "error" });
+  const stdout = await exec.open({ streamtype: "stdout" });
+  await exec.open({ streamtype: last });
+  expect(await new Response(stdout.readable).text()).toContain("hello");
+  expect(await new Response(error.readable).json()).toEqual({ metadata: {}, status: "Success" });
+  await exec.close();
 });
 
 test("attach streams the output of the container", async () => {

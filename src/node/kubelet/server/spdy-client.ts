@@ -12,7 +12,10 @@ type StreamType = (typeof streamTypes)[number];
 
 const streamsTimeoutMs = 30_000;
 
-/** Resolves when the client has opened the streams that its request implies. */
+/**
+ * Resolves when the client has opened the streams that its request implies. Programs that ask for a terminal in the request, but do
+ * not tell client-go of it, open `stderr` in place of `resize`. Upstream only counts the streams, and so accepts them.
+ */
 export async function acceptSpdyClient(
   world: World,
   bytes: ByteStream,
@@ -24,7 +27,7 @@ export async function acceptSpdyClient(
   if (wanted.stdin) expected.add("stdin");
   if (wanted.stdout) expected.add("stdout");
   if (wanted.stderr && !wanted.tty) expected.add("stderr");
-  if (wanted.tty) expected.add("resize");
+  const count = expected.size + (wanted.tty ? 1 : 0);
 
   const connection = new SpdyConnection(bytes, {
     role: "server",
@@ -33,7 +36,7 @@ export async function acceptSpdyClient(
       if (!type || streams.has(type)) return void stream.reset().catch(() => undefined);
       streams.set(type, stream);
       void stream.reply().catch(() => undefined);
-      if ([...expected].every((each) => streams.has(each))) complete.resolve();
+      if (streams.size >= count && [...expected].every((each) => streams.has(each))) complete.resolve();
     },
   });
   const cancel = world.clock.after(streamsTimeoutMs, () =>
