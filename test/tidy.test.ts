@@ -149,23 +149,6 @@ const marker = new Bun.Transpiler({
   define: Object.fromEntries(ambientGlobals.map((name) => [name, `ambient$${name}`])),
 });
 
-/**
- * Type imports (file → imported file, below src/) that complete a circle. There are no others. To remove an entry, move
- * the shared types to their own file.
- */
-const circularTypeImports: readonly string[] = [
-  "app/config/addresses.ts → app/config/config.ts",
-  "app/config/config-file.ts → app/config/config.ts",
-  "app/leader-tasks.ts → app/server.ts",
-  "app/parts/api-server.ts → app/server.ts",
-
-  "control/scheduler/devices/allocation-result.ts → control/scheduler/devices/allocator.ts",
-  "control/scheduler/plugins/plugin.ts → control/scheduler/configuration/profile.ts",
-  "control/scheduler/plugins/resource-scores.ts → control/scheduler/configuration/profile.ts",
-  "control/scheduler/plugins/spread-constraints.ts → control/scheduler/configuration/profile.ts",
-  "store/member/embedded-member.ts → store/member/member.ts",
-];
-
 /** Words that mark unfinished work. */
 const leftovers = new RegExp(
   ["TO" + "DO", "FIX" + "ME", "X" + "XX", "HA" + "CK"].map((word) => `\\b${word}\\b`).join("|"),
@@ -216,25 +199,12 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("there are no circular imports, except for the listed type imports", () => {
-    const runTimeImports = (file: SourceFile) =>
-      new Bun.Transpiler({ loader: loaderOf(file.path) })
-        .scanImports(file.text)
-        .filter(({ path, kind }) => path.startsWith(".") && kind === "import-statement")
-        .map(({ path }) => posix.join(posix.dirname(file.path), path));
-    expect(circlesIn(new Map(production.map((file) => [file.path, runTimeImports(file)])))).toEqual([]);
-
-    const present = new Set<string>();
+  test("there are no circular imports, also not of types", () => {
     const staticImports = ({ path, text }: SourceFile) =>
-      [...stripComments(text).matchAll(/\bfrom\s*"(\.[^"]+)"/g)].flatMap(([, specifier = ""]) => {
-        const target = posix.join(posix.dirname(path), specifier);
-        const name = `${path.slice("src/".length)} → ${target.slice("src/".length)}`;
-        if (!circularTypeImports.includes(name)) return [target];
-        present.add(name);
-        return [];
-      });
+      [...stripComments(text).matchAll(/\b(?:from|^import)\s*"(\.[^"]+)"/gm)].map(([, specifier = ""]) =>
+        posix.join(posix.dirname(path), specifier),
+      );
     expect(circlesIn(new Map(production.map((file) => [file.path, staticImports(file)])))).toEqual([]);
-    expect(circularTypeImports.filter((name) => !present.has(name))).toEqual([]);
   });
 
   test("only edge files use the system's clock, random numbers, disk, sockets and processes", () => {

@@ -1,5 +1,5 @@
 /** Loads little. The parts of a node are loaded when one is started. */
-import type { NodeConfig, NodeSettings } from "./config/config.ts";
+import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 import type { ControlAnswer, ControlParameters, ControlTarget } from "./control/client.ts";
 import type { ControlMethods } from "./control/methods.ts";
 import type { Finding } from "./checks/finding.ts";
@@ -10,7 +10,7 @@ import type { RecoveryReport } from "./offline/recover.ts";
 import type { RestoreOutcome } from "./offline/restore.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
 
-export type { NodeConfig, NodeSettings } from "./config/config.ts";
+export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 export type { EncryptionStatus } from "../apiserver/encryption/index.ts";
 export type { AgentStatus, ReplicaStatus } from "./control/methods.ts";
 export { type NodeFile, readNodeFile } from "./config/node-file.ts";

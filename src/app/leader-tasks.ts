@@ -21,7 +21,7 @@ import { reportCertificateWarnings } from "./certificates/warning-events.ts";
 import { hostCertificateIssuer } from "./certificates/host-certificates.ts";
 import { localAddress } from "./config/addresses.ts";
 import { clusterPorts, portUser } from "./config/cluster-ports.ts";
-import type { NodeConfig, Part } from "./config/config.ts";
+import type { NodeConfig, Part } from "./config/node-config.ts";
 import { component, controllerUser, localClient, nodeState } from "./identities.ts";
 import { removeWorkersOfDeletedNodes } from "./membership/deleted-nodes.ts";
 import { refuseNamesOfApi } from "./membership/kubelet-names.ts";
@@ -30,7 +30,7 @@ import { agentCommand } from "./parts/runtime.ts";
 import { tryConnect } from "./parts/try-connect.ts";
 import { leadUpgrades } from "./parts/upgrades.ts";
 import { RunningParts } from "./running-parts.ts";
-import type { ServerContext } from "./server.ts";
+import type { ServerContext } from "./server-context.ts";
 
 interface LeaderTask {
   readonly name: string;

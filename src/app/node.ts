@@ -9,7 +9,7 @@ import { setOutOfMemoryScore } from "../lib/linux/edge/index.ts";
 import type { ServerAddress } from "../store/cluster/index.ts";
 import { randomIdentity } from "../store/member/index.ts";
 import { localServer } from "./config/addresses.ts";
-import type { NodeConfig } from "./config/config.ts";
+import type { NodeConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { joinCluster, UnansweredJoin } from "./membership/join-client.ts";
 import { joiningKeys, removeWorkerKeys } from "./membership/worker-certificates.ts";

@@ -1,18 +1,16 @@
 /** A server: a node with the API server and, unless the store is an external etcd, a replica of the store. */
 import type { Client } from "../api/client/index.ts";
-import type { Encryption } from "../apiserver/encryption/index.ts";
-import type { ApiServer } from "../apiserver/index.ts";
-import { type ClusterPki, publicKeyOf } from "../lib/pki/index.ts";
+import { publicKeyOf } from "../lib/pki/index.ts";
 import { type NodeRecord, ProbeResponder, putNode } from "../store/cluster/index.ts";
 import { releasePorts } from "../node/proxy/edge/index.ts";
 import { cidrsOf, equalJson, isLoopbackIp, joinHostPort, sleep, within, type World } from "../lib/base/index.ts";
-import { type Past, StorageError } from "../store/mvcc/index.ts";
+import { StorageError } from "../store/mvcc/index.ts";
 import { LiveCertificates } from "./certificates/live-certificates.ts";
 import { kubeletTls } from "./certificates/live-options.ts";
 import { catchUpWithAuthorities, renewAllCertificates, type RenewingServer } from "./certificates/renewal.ts";
 import { type Addresses, chooseAddresses } from "./config/addresses.ts";
 import { clusterPorts } from "./config/cluster-ports.ts";
-import type { NodeConfig } from "./config/config.ts";
+import type { NodeConfig } from "./config/node-config.ts";
 import { writeNodeFile } from "./config/node-file.ts";
 import { loadPki } from "./config/server-certificates.ts";
 import { serveControlSocket } from "./control/socket.ts";
@@ -30,22 +28,11 @@ import type { NodeRecordWatcher } from "./parts/node-record-watcher.ts";
 import { NodeParts, requestPodCidr } from "./parts/node-parts.ts";
 import { firstNodeCidr } from "./parts/runtime.ts";
 import { tryConnect } from "./parts/try-connect.ts";
-import { type NodeStore, openNodeStore } from "./parts/store.ts";
+import { openNodeStore } from "./parts/store.ts";
 import { followUpgrades, removeUploads } from "./parts/upgrades.ts";
 import { ApiSocket } from "./processes/api-access.ts";
 import { servesEtcd } from "./preflight/preflight.ts";
-
-export interface ServerContext extends StartContext {
-  readonly store: NodeStore;
-  readonly past: Past | undefined;
-  readonly encryption: Encryption;
-  readonly backups: Backups;
-  readonly certificates: LiveCertificates;
-  /** `certificates.pki` */
-  readonly pki: ClusterPki;
-  readonly apiServer: ApiServer;
-  readonly addresses: Addresses;
-}
+import type { ServerContext } from "./server-context.ts";
 
 export async function startServer(start: StartContext): Promise<void> {
   const { config, paths, world, node, parts, report } = start;

@@ -17,11 +17,8 @@ import type {
 } from "../../src/api/types/core.v1.ts";
 import type { LabelSelector } from "../../src/api/types/meta.v1.ts";
 import type { PodDisruptionBudget } from "../../src/api/types/policy.v1.ts";
-import {
-  defaultProfile,
-  type Profile,
-  type ScoringStrategy,
-} from "../../src/control/scheduler/configuration/profile.ts";
+import { defaultProfile } from "../../src/control/scheduler/configuration/default-profile.ts";
+import type { Profile, ScoringStrategy } from "../../src/control/scheduler/configuration/profile.ts";
 import { claimNames, randomDevices, type RandomDevices } from "./random-devices.ts";
 import { randomPlugin, type RandomPlugin } from "./random-plugin.ts";
 import { randomLimits, volumeClaimNames } from "./random-storage.ts";

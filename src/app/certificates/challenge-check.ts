@@ -6,7 +6,7 @@ import { addAbortSignal } from "node:stream";
 import { connect } from "node:tls";
 import type { ChallengeQuestion } from "../../control/controllers/index.ts";
 import { challengePath } from "../../lib/acme/index.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 
 export type IngressPorts = Pick<NodeConfig, "httpPort" | "httpsPort">;
 

@@ -8,7 +8,7 @@ import { isClockSynchronized } from "../../lib/linux/edge/index.ts";
 import { probeNftables } from "../../node/proxy/edge/index.ts";
 import { detectCgroups, findMissing, readHostFacts } from "../../node/runtime/edge/index.ts";
 import { bindAddress, clusterFamilies } from "../config/addresses.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket } from "../config/paths.ts";
 import { checkPort, type PortCheck, portsOf, usesDataplane } from "../preflight/preflight.ts";
 import { checkDisk, checkSync } from "./disk.ts";

@@ -2,7 +2,7 @@
 import type { Node } from "../../api/types/core.v1.ts";
 import { addressAt, cidrOf, familyOf, joinHostPort } from "../../lib/base/index.ts";
 import { RouteSocket } from "../../lib/netlink/index.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { tryConnect } from "../parts/try-connect.ts";
 import { type Check, failed, ok, orElse, type Verdict } from "./finding.ts";
 import { lookUp } from "./machine.ts";

@@ -3,7 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "../../../test/support/test-folder.ts";
 import { readAccessConfig } from "./access-config.ts";
-import { type NodeSettings, resolveConfig } from "./config.ts";
+import { resolveConfig } from "./config.ts";
+import type { NodeSettings } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
 
 const folder = testFolder();

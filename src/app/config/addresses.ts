@@ -10,7 +10,7 @@ import {
   isLoopbackIp,
   joinHostPort,
 } from "../../lib/base/index.ts";
-import type { NodeConfig } from "./config.ts";
+import type { NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
 
 export interface Addresses {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { parseYamlDocuments } from "../../api/index.ts";
 import { nodeFlags, settingKey } from "./flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
-import type { NodeSettings } from "./config.ts";
+import type { NodeSettings } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
 
 const flagByKey = new Map(Object.values<NodeFlag>(nodeFlags).map((flag) => [settingKey(flag), flag]));

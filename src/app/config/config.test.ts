@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type NodeSettings, resolveConfig } from "./config.ts";
+import { resolveConfig } from "./config.ts";
+import type { NodeSettings } from "./node-config.ts";
 import { readConfigFile } from "./config-file.ts";
 import { bindAddress, chooseAddresses } from "./addresses.ts";
 import { ConfigError } from "./config-error.ts";

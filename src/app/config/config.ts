@@ -1,4 +1,4 @@
-/** The configuration of a node: the values of its flags and of its `--config` file, and what follows from them. */
+/** Makes the configuration of a node from its flags and its `--config` file, and checks it. */
 import { familyOf } from "../../lib/base/index.ts";
 import {
   parseSchedulerConfiguration,
@@ -6,7 +6,6 @@ import {
   SchedulerConfigurationError,
 } from "../../control/scheduler/index.ts";
 import { auditPolicyKind } from "../../apiserver/index.ts";
-import type { S3Settings } from "../../store/backup/index.ts";
 import { readAccessConfig } from "./access-config.ts";
 import { readAdmissionConfig } from "./admission-config.ts";
 import { ConfigError } from "./config-error.ts";
@@ -15,45 +14,10 @@ import { readConfigFile, readYamlMap } from "./config-file.ts";
 import { type FlagValues, flagName, nodeFlags, parts, settingKey } from "./flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import { peerAddress } from "./read-flag.ts";
-import {
-  type ContainerLogLimits,
-  containerLogLimits,
-  type KubeletPolicies,
-  kubeletPolicies,
-} from "./kubelet-policies.ts";
+import { containerLogLimits, kubeletPolicies } from "./kubelet-policies.ts";
 import { readRegistries } from "./registries-file.ts";
 import { s3FromEnvironment } from "./s3-settings.ts";
-
-export type RuntimeName = FlagValues["runtime"];
-export type Part = FlagValues["disabled"] extends ReadonlySet<infer Name> ? Name : never;
-
-export interface NodeConfig extends FlagValues {
-  /** Absent: the store is embedded. */
-  readonly datastore?: DatastoreConfig;
-  /** Absent: this is the first node of a cluster, or a restart. */
-  readonly join?: JoinConfig;
-  /** Absent: one scheduler with upstream's defaults. */
-  readonly scheduler?: SchedulerConfiguration;
-  readonly s3: S3Settings;
-  readonly kubelet: KubeletPolicies;
-  readonly containerLogs: ContainerLogLimits;
-}
-
-/** An external etcd cluster. */
-export interface DatastoreConfig {
-  readonly endpoints: readonly string[];
-  /** PEM. Absent: the authorities that the machine trusts, and no client certificate. */
-  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
-}
-
-export interface JoinConfig {
-  /** A node of the cluster to join. */
-  readonly peer: { readonly address: string; readonly port: number };
-  readonly token: string;
-}
-
-/** As the command line and the configuration file give them, by the key of the setting. */
-export type NodeSettings = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
+import type { NodeConfig, DatastoreConfig, NodeSettings } from "./node-config.ts";
 
 /**
  * `peer`: the argument of `agent join`. Settings of the command line take precedence over those of the `config` file.

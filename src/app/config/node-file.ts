@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { dirname } from "node:path";
 import { refuseNewerFormat } from "../../lib/base/index.ts";
 import type { ClusterSettings, ServerAddress } from "../../store/cluster/index.ts";
-import type { NodeConfig } from "./config.ts";
+import type { NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
 
 export interface NodeFile {

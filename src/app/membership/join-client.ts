@@ -13,7 +13,7 @@ import {
 import { followSuccessions } from "../certificates/successions.ts";
 import { joinAnswerFormat } from "./cluster-call.ts";
 import { nodeAddress } from "../config/addresses.ts";
-import type { JoinConfig, NodeConfig } from "../config/config.ts";
+import type { JoinConfig, NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { kubernetesVersion } from "../version.ts";
 

@@ -9,7 +9,8 @@ import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "../../node/
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "../../node/proxy/edge/index.ts";
 import { clusterFamilies } from "../config/addresses.ts";
-import { resolveConfig, type RuntimeName } from "../config/config.ts";
+import { resolveConfig } from "../config/config.ts";
+import type { RuntimeName } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isWorkerKey } from "../membership/worker-certificates.ts";
 import { agentCommand, createNetwork, firstNodeCidr } from "../parts/runtime.ts";

@@ -4,7 +4,7 @@ import type { AccessSettings, ApiServer } from "../../apiserver/index.ts";
 import { type Cancel, parseDuration, repeat, type World } from "../../lib/base/index.ts";
 import { readAccessConfig } from "../config/access-config.ts";
 import { ConfigError } from "../config/config-error.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 
 /** Throws ConfigError. */
 export async function loadAccess(config: NodeConfig): Promise<AccessSettings> {

@@ -3,7 +3,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import type { ApiServerOptions } from "../../apiserver/index.ts";
 import { readAdmissionConfig } from "../config/admission-config.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { reviewServer } from "./access.ts";
 
 /** Throws ConfigError. */

@@ -23,7 +23,7 @@ import { serverFiles, workerFiles } from "../membership/join-files.ts";
 import { servingNames } from "../membership/kubelet-names.ts";
 import { isAccepted } from "../membership/revocation.ts";
 import { sha256Hex } from "../membership/token-handlers.ts";
-import type { ServerContext } from "../server.ts";
+import type { ServerContext } from "../server-context.ts";
 import { kubernetesVersion, versionInfo } from "../version.ts";
 import { followAccess, loadAccess } from "./access.ts";
 import { admissionSettings } from "./admission.ts";

@@ -3,7 +3,7 @@ import { loadKubeconfig } from "../../api/client/edge.ts";
 import { type AuditSettings, openAuditLog } from "../../apiserver/index.ts";
 import { controllerPermissions } from "../../control/controllers/index.ts";
 import { ConfigError } from "../config/config-error.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { controllerUser } from "../identities.ts";
 import type { StartContext } from "../node.ts";
 

@@ -14,7 +14,7 @@ import type { World } from "../../lib/base/index.ts";
 import { formatTime } from "../../api/index.ts";
 import { createSha256 } from "../../store/etcd/index.ts";
 import { nextTimeOrNone } from "../config/read-flag.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import type { NodeStore } from "./store.ts";
 import type { DataPaths } from "../config/paths.ts";
 import { kubunVersion } from "../version.ts";

@@ -5,7 +5,7 @@ import { resources } from "../../api/index.ts";
 import { Encryption, EncryptionConfigurationError, type KeyFile } from "../../apiserver/encryption/index.ts";
 import { readNodes } from "../../store/cluster/index.ts";
 import type { LiveCertificates } from "../certificates/live-certificates.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { writePrivate } from "../config/node-file.ts";
 import { file } from "../config/read-flag.ts";

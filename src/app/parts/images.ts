@@ -8,7 +8,7 @@ import { ClusterImages } from "../../node/images/index.ts";
 import type { KubeletTls } from "../../node/kubelet/edge/index.ts";
 import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
 import type { ImportOptions } from "../../node/runtime/images/index.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { type ApiAccess, connectToApi } from "../processes/api-access.ts";
 import type { NodeRuntime } from "./runtime.ts";
 

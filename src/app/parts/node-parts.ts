@@ -6,7 +6,7 @@ import { isReason } from "../../api/index.ts";
 import { type Client, resourceReferences } from "../../api/client/index.ts";
 import type { Node, Taint } from "../../api/types/core.v1.ts";
 import { followClockSteps, sleep, type World } from "../../lib/base/index.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import type { PartStatus } from "../control/methods.ts";
 import type { StartContext } from "../node.ts";
 import type { ApiAccess } from "../processes/api-access.ts";

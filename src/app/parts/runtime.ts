@@ -5,7 +5,7 @@ import { createPodNetwork, type NodePodNetwork } from "../../node/network/edge/i
 import type { Runtime } from "../../node/runtime/index.ts";
 import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket, type DataPaths } from "../config/paths.ts";
 import { readRegistries } from "../config/registries-file.ts";
 

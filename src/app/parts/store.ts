@@ -9,7 +9,7 @@ import { createFileDisk, type Member, openMember, startConsensusThread } from ".
 import type { ClusterPki } from "../../lib/pki/index.ts";
 import type { Storage } from "../../store/mvcc/index.ts";
 import { bindAddress } from "../config/addresses.ts";
-import type { DatastoreConfig, NodeConfig } from "../config/config.ts";
+import type { DatastoreConfig, NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { NodeFile } from "../config/node-file.ts";
 import type { DataPaths } from "../config/paths.ts";

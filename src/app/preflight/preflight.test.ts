@@ -12,7 +12,8 @@ import {
 import { join } from "node:path";
 import { parseYamlDocuments } from "../../api/index.ts";
 import { createFileDisk } from "../../store/member/index.ts";
-import { type NodeSettings, resolveConfig } from "../config/config.ts";
+import { resolveConfig } from "../config/config.ts";
+import type { NodeSettings } from "../config/node-config.ts";
 import { askControl } from "../control/client.ts";
 import { serveControlSocket } from "../control/socket.ts";
 import { createKey } from "../../lib/pki/index.ts";

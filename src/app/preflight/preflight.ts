@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { joinHostPort } from "../../lib/base/index.ts";
 import { createFileDisk, DiskError } from "../../store/member/index.ts";
 import { bindAddress } from "../config/addresses.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { checkNodeFile, readNodeFile } from "../config/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/paths.ts";

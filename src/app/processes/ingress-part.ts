@@ -17,7 +17,7 @@ import {
 import { TrafficReporter } from "../../node/proxy/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import { portUser } from "../config/cluster-ports.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { dataPaths } from "../config/paths.ts";
 import { RunningParts } from "../running-parts.ts";
 import { superviseProcess } from "../supervision/supervisor.ts";

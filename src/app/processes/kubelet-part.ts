@@ -14,7 +14,7 @@ import { createKubelet, type KubeletOptions } from "../../node/kubelet/index.ts"
 import { NftPolicyTable } from "../../node/policy/edge/index.ts";
 import { NetworkPolicies } from "../../node/policy/index.ts";
 import { type Addresses, clusterFamilies } from "../config/addresses.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import type { DataPaths } from "../config/paths.ts";
 import { type ImageCall, type NodeImages, type NodeTls, startImages } from "../parts/images.ts";
 import { PeerRoutes } from "../parts/peer-routes.ts";

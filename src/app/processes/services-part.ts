@@ -14,7 +14,7 @@ import {
 } from "../../node/proxy/edge/index.ts";
 import { ConnectionMeter, createProxy, TrafficReporter } from "../../node/proxy/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
-import type { NodeConfig } from "../config/config.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import { dataPaths } from "../config/paths.ts";
 import { RunningParts } from "../running-parts.ts";
 import { superviseProcess } from "../supervision/supervisor.ts";

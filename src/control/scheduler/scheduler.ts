@@ -5,7 +5,8 @@
 import { createInformerSet, resourceReferences, type Client } from "../../api/client/index.ts";
 import { resourceClaimKeys } from "../../api/index.ts";
 import { assert, type World } from "../../lib/base/index.ts";
-import { defaultProfile, type Profile } from "./configuration/profile.ts";
+import { defaultProfile } from "./configuration/default-profile.ts";
+import type { Profile } from "./configuration/profile.ts";
 import { BindingCycle } from "./cycle/binding-cycle.ts";
 import type { SchedulerContext, SchedulerCounts } from "./cycle/context.ts";
 import { FailureHandler } from "./cycle/failure-handler.ts";

@@ -7,7 +7,8 @@ import { Engine } from "./engine/engine.ts";
 import { plugins as standardPlugins } from "./plugins/index.ts";
 import type { Listers, Snapshot } from "./plugins/plugin.ts";
 import type { StorageLister } from "./storage/claims.ts";
-import { defaultProfile, type Profile } from "./configuration/profile.ts";
+import { defaultProfile } from "./configuration/default-profile.ts";
+import type { Profile } from "./configuration/profile.ts";
 
 export interface NodeFacts {
   readonly labels?: Record<string, string>;

@@ -6,7 +6,7 @@ import type { World } from "../../lib/base/index.ts";
 import type { Compare, Op, TxnRequest } from "../mvcc/index.ts";
 import { isAccepted } from "./accepted-writes.ts";
 import { type DiskOperation, type Fault, FaultyDisk } from "./log/faulty-disk.ts";
-import { openMember } from "./member.ts";
+import { openMember } from "./open-member.ts";
 
 const mebibyte = 2 ** 20;
 const put = (key: string, bytes = 10): Op => ({ type: "put", key, value: new Uint8Array(bytes) });

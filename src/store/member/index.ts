@@ -11,7 +11,7 @@ export { createFileDisk } from "./edge/file-disk.ts";
 export { DamageError, randomIdentity } from "./log/identity.ts";
 export type { Identity } from "./log/identity.ts";
 export { LocalConsensus } from "./consensus/local-consensus.ts";
-export { openMember } from "./member.ts";
+export { openMember } from "./open-member.ts";
 export type { Followers, Member, MemberOptions, MemberOrigin, MemberStatus } from "./member.ts";
 export { MembershipError } from "./membership-error.ts";
 export { decodePeerMessage } from "./peers/peer-codec.ts";

@@ -11,7 +11,7 @@ import {
 import { Compactor } from "./compactor.ts";
 import { FaultyDisk } from "./log/faulty-disk.ts";
 import { createFileDisk } from "./edge/file-disk.ts";
-import { openMember } from "./member.ts";
+import { openMember } from "./open-member.ts";
 import type { Member, MemberOptions } from "./member.ts";
 import { testFolder } from "../../../test/support/test-folder.ts";
 

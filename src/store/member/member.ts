@@ -4,24 +4,17 @@
  *   txn ─► encode ─► Consensus (queue ─► log ─► fsync ─► commit) ─► Replica.apply ─► revision ─► watches
  *
  * Every acknowledged write is in the logs of a quorum or in a snapshot. A restart loads the snapshot and applies the entries
- * after it. This file opens the directory of a member; embedded-member.ts does everything after that.
+ * after it. open-member.ts makes a member.
  */
 import type { LagHistogram, World } from "../../lib/base/index.ts";
 import type { Configuration, FollowerStatus, MemberId, Membership } from "../raft/index.ts";
 import type { LeaseReader, Storage } from "../mvcc/index.ts";
 import type { CompactionPolicy } from "./compactor.ts";
-import type { ConsensusHost, FoundLog } from "./consensus/consensus-host.ts";
-import { DiskError } from "./log/disk.ts";
-import type { Disk, DiskLock } from "./log/disk.ts";
-import { EmbeddedMember } from "./embedded-member.ts";
-import { restoreAdvice } from "./log/file-header.ts";
-import { DamageError, isSameIdentity, randomIdentity } from "./log/identity.ts";
+import type { ConsensusHost } from "./consensus/consensus-host.ts";
+import type { Disk } from "./log/disk.ts";
 import type { Identity } from "./log/identity.ts";
-import { LocalConsensus } from "./consensus/local-consensus.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { CrashPoint } from "./crash-points.ts";
-import { loadSnapshot, tidySnapshots } from "./snapshot/snapshot.ts";
-import type { LoadedSnapshot } from "./snapshot/snapshot.ts";
 
 export interface MemberOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -127,92 +120,4 @@ export interface MemberStatus extends Identity {
   /** The last attempt to reserve space on the disk failed. */
   readonly isOutOfSpace: boolean;
   readonly pendingProposals: number;
-}
-
-/**
- * Resolves when the member serves requests. A single member then leads and has applied its log. With other members this
- * is at once, and requests wait for a leader. Rejects with DamageError or DiskError.
- */
-export async function openMember(options: MemberOptions): Promise<Member> {
-  const { disk, directory, world } = options;
-  await disk.makeDirectory(directory);
-  const consensus = options.consensus ?? localConsensus(options);
-  let lock: DiskLock | undefined;
-  try {
-    lock = await lockDirectory(options);
-    const found = await consensus.open();
-    await tidySnapshots({ disk, directory }, found?.snapshotIndex ?? 0);
-    const snapshot = await loadSnapshot({ disk, directory });
-    checkFit(directory, snapshot, found);
-    if (found?.isTorn) {
-      world.log.info("the log ended in an unfinished write, which was cut off", { directory });
-    }
-    const identity = found?.identity ?? newIdentity(options);
-    const member = new EmbeddedMember(options, { lock, consensus, identity, snapshot });
-    await member.start(options.origin?.founders);
-    return member;
-  } catch (error) {
-    await consensus.abandon();
-    await lock?.release();
-    throw error;
-  }
-}
-
-function localConsensus({
-  world,
-  disk,
-  directory,
-  segmentSizeBytes,
-  reserveBytes,
-  peers,
-  onCrashPoint,
-}: MemberOptions): ConsensusHost {
-  return new LocalConsensus({
-    world,
-    disk,
-    directory,
-    segmentSizeBytes,
-    reserveBytes,
-    peers,
-    onCrashPoint: onCrashPoint ?? (() => {}),
-  });
-}
-
-async function lockDirectory(options: MemberOptions): Promise<DiskLock> {
-  const { disk, directory } = options;
-  try {
-    return await disk.lock(`${directory}/lock`);
-  } catch (error) {
-    if (!(error instanceof DiskError) || error.type !== "Locked") throw error;
-    throw new DiskError("Locked", `the data directory ${directory} is in use: ${error.message}`, { cause: error });
-  }
-}
-
-function newIdentity({ world, origin }: MemberOptions): Identity {
-  if (origin !== undefined) {
-    const { clusterId, memberId, isFounder } = origin;
-    return isFounder ? { clusterId, memberId } : { clusterId, memberId, joined: true };
-  }
-  return randomIdentity(world.random);
-}
-
-/** Throws when the snapshot and the log belong to different members, or when entries between them are missing. */
-function checkFit(directory: string, snapshot: LoadedSnapshot | undefined, log: FoundLog | undefined): void {
-  if (log === undefined) {
-    if (snapshot === undefined) return;
-    throw new DamageError(`${directory} has a snapshot but no log. ${restoreAdvice}`);
-  }
-  if (snapshot !== undefined && !isSameIdentity(snapshot.identity, log.identity)) {
-    throw new DamageError(`${directory} has a snapshot and a log of different members. ${restoreAdvice}`);
-  }
-  const index = snapshot?.meta.index ?? 0;
-  const first = log.firstIndex ?? Math.max(index, log.snapshotIndex) + 1;
-  const last = log.lastIndex ?? Math.max(index, log.snapshotIndex);
-  // What follows the snapshot is lost as well, and only other voters can have it.
-  const canRefill = snapshot !== undefined && new Set(snapshot.meta.configuration.voters.flat()).size > 1;
-  if (first > index + 1 || (last < index && !canRefill)) {
-    throw new DamageError(
-      `${directory}: entries between the snapshot (${index}) and the log (${first}–${last}) are missing. ${restoreAdvice}`,
-    );
-  }
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { NodeConfig } from "../../../src/app/config/config.ts";
+import type { NodeConfig } from "../../../src/app/config/node-config.ts";
 import { admissionSettings } from "../../../src/app/parts/admission.ts";
 import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { parseYamlDocuments } from "../../../api/index.ts";
 import { parseSchedulerConfiguration } from "./configuration.ts";
 import { plan } from "../plain/plan.ts";
-import { defaultProfile } from "./profile.ts";
+import { defaultProfile } from "./default-profile.ts";
 import { defaultBackoff } from "../queue/scheduling-queue.ts";
 import { testNode, testState, testPod } from "../test-objects.ts";
 

@@ -5,15 +5,9 @@
 import type { NodeAffinity, TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
 import { parseDuration } from "../../../lib/base/index.ts";
 import { plugins } from "../plugins/index.ts";
-import type { PluginName } from "../plugins/plugin.ts";
+import type { PluginName, Profile, ScoringStrategy, ShapePoint, WeightedResource } from "./profile.ts";
 import type { Extender } from "../extenders/extender-clients.ts";
-import {
-  defaultProfile,
-  type Profile,
-  type ScoringStrategy,
-  type ShapePoint,
-  type WeightedResource,
-} from "./profile.ts";
+import { defaultProfile } from "./default-profile.ts";
 import { defaultBackoff, type Backoff } from "../queue/scheduling-queue.ts";
 
 export interface SchedulerConfiguration {

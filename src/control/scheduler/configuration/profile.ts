@@ -3,8 +3,6 @@
  * KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1).
  */
 import type { NodeAffinity, TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
-import { plugins } from "../plugins/index.ts";
-import type { PluginName } from "../plugins/plugin.ts";
 
 export interface WeightedResource {
   readonly name: string;
@@ -53,34 +51,4 @@ export interface Profile {
   };
 }
 
-const cpuAndMemory: readonly WeightedResource[] = [
-  { name: "cpu", weight: 1 },
-  { name: "memory", weight: 1 },
-];
-
-const systemConstraints: readonly TopologySpreadConstraint[] = [
-  { topologyKey: "kubernetes.io/hostname", whenUnsatisfiable: "ScheduleAnyway", maxSkew: 3 },
-  { topologyKey: "topology.kubernetes.io/zone", whenUnsatisfiable: "ScheduleAnyway", maxSkew: 5 },
-];
-
-export const defaultProfile: Profile = {
-  schedulerName: "default-scheduler",
-  // A plugin that has only a score refuses nothing.
-  filters: new Set(plugins.filter((each) => each.filter || !each.score).map((each) => each.name)),
-  weights: new Map(plugins.filter((each) => each.score).map((each) => [each.name, each.weight ?? 1])),
-  nodeResourcesFit: {
-    ignoredResources: [],
-    ignoredResourceGroups: [],
-    scoringStrategy: { type: "LeastAllocated", resources: cpuAndMemory },
-  },
-  nodeResourcesBalancedAllocation: { resources: cpuAndMemory },
-  volumeBinding: {
-    shape: [
-      { utilization: 0, score: 10 },
-      { utilization: 100, score: 0 },
-    ],
-  },
-  nodeAffinity: {},
-  interPodAffinity: { hardPodAffinityWeight: 1, ignorePreferredTermsOfExistingPods: false },
-  podTopologySpread: { defaultingType: "System", defaultConstraints: systemConstraints },
-};
+export type PluginName = string;

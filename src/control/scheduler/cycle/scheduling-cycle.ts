@@ -3,7 +3,7 @@ import type { Decision } from "../decision/decision.ts";
 import type { ExtenderCycle } from "../extenders/extender-cycle.ts";
 import type { GangCycle } from "../gangs/gang-cycle.ts";
 import { gangOf, gangRefusal } from "../gangs/pod-groups.ts";
-import type { PluginName } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import type { BindingCycle } from "./binding-cycle.ts";

@@ -1,6 +1,6 @@
 /** What becomes of a pod that asks for a node. */
 import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
-import type { PluginName } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import type { Preemption } from "../preemption/preemption.ts";
 
 export type Decision = { readonly type: "bind"; readonly nodeName: string } | RefusedPod;

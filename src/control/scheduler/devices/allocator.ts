@@ -18,6 +18,7 @@ import { consumptionOf, hasRoom, type Consumption } from "./capacity.ts";
 import { isAllowed } from "./constraints.ts";
 import type { Pool, PoolAtNode, PooledDevice } from "./pools.ts";
 import { select } from "./selectors.ts";
+import type { PickedDevice, RequestOption } from "./picked-device.ts";
 
 /** The devices that exist, and their use. */
 export interface DeviceFacts {
@@ -39,29 +40,6 @@ export const nothingFound = "cannot allocate all claims";
 const resultsMax = 32;
 /** Limits the search. To prove that constraints cannot be satisfied may take exponential time. */
 const stepsMax = 50_000;
-
-/** A request, or one of its alternatives, prepared for one node. */
-export interface RequestOption {
-  /** `request`, or `request/alternative`; the name in the result. */
-  readonly name: string;
-  /** Names by which constraints and configurations may refer to it. */
-  readonly names: readonly string[];
-  readonly ask: ExactDeviceRequest;
-  readonly deviceClass: DeviceClass;
-  readonly takesAll: boolean;
-  readonly count: number;
-  /** In the order in which they are tried. */
-  readonly devices: readonly PooledDevice[];
-  /** What the request would take of the device; undefined if it does not select the device. */
-  readonly suits: (device: PooledDevice) => Consumption | undefined;
-}
-
-export interface PickedDevice {
-  readonly claim: number;
-  readonly option: RequestOption;
-  readonly device: PooledDevice;
-  readonly consumption: Consumption;
-}
 
 /** Ends the search: the claims cannot be allocated on this node whatever devices are free. */
 class AllocationError extends Error {

@@ -1,7 +1,8 @@
 /** One engine for each profile; pods choose theirs by `spec.schedulerName`. */
-import { defaultProfile, type Profile } from "../configuration/profile.ts";
+import { defaultProfile } from "../configuration/default-profile.ts";
+import type { Profile, PluginName } from "../configuration/profile.ts";
 import type { Decision } from "../decision/decision.ts";
-import type { PluginName, Snapshot } from "../plugins/plugin.ts";
+import type { Snapshot } from "../plugins/plugin.ts";
 import type { ClusterEvent } from "../state/cluster-state.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import type { Pod } from "../../../api/types/core.v1.ts";

@@ -12,7 +12,8 @@ import {
 import type { NodeSelectorTerm, Pod } from "../../../api/types/core.v1.ts";
 import { affinityReasons, insufficient } from "../decision/messages.ts";
 import { isPortTaken, type NodeInfo } from "../state/node-info.ts";
-import type { Snapshot, PluginName } from "../plugins/plugin.ts";
+import type { Snapshot } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { termMatches, type PodTerm } from "../state/pod-terms.ts";
 import { countsPod, spreadConstraints } from "../plugins/spread-constraints.ts";

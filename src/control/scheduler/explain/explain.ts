@@ -6,7 +6,8 @@ import type { Pod } from "../../../api/types/core.v1.ts";
 import { detailOf, nameOf } from "./details.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { plan, type SchedulingPlan } from "../plain/plan.ts";
-import { activePlugins, type Snapshot, type PluginName } from "../plugins/plugin.ts";
+import { activePlugins, type Snapshot } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 
 export interface NodeExplanation {

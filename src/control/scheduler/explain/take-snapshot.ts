@@ -6,7 +6,8 @@ import { DeviceState } from "../devices/device-state.ts";
 import { followListers } from "../state/listers.ts";
 import { plugins } from "../plugins/index.ts";
 import type { Listers, Snapshot } from "../plugins/plugin.ts";
-import { defaultProfile, type Profile } from "../configuration/profile.ts";
+import { defaultProfile } from "../configuration/default-profile.ts";
+import type { Profile } from "../configuration/profile.ts";
 import { VolumeBinder } from "../storage/volume-binder.ts";
 
 export async function takeSnapshot(options: {

@@ -1,7 +1,7 @@
 /** Gangs: pods of a PodGroup that are scheduled together or not at all (KEP-4671). Pure. */
 import type { Pod } from "../../../api/types/core.v1.ts";
 import type { PodGroup } from "../../../api/types/scheduling.v1beta1.ts";
-import type { PluginName } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 
 export interface PodGroupLister {
   /** By `namespace/name`. */

@@ -1,5 +1,6 @@
 /** Asks the filters of all plugins about nodes, one by one. Pure. */
-import { activePlugins, type Filter, type FilterStatus, type PluginName, type Snapshot } from "../plugins/plugin.ts";
+import { activePlugins, type Filter, type FilterStatus, type Snapshot } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { DeviceLister } from "../devices/claims.ts";
 import type { Budgets } from "../preemption/preemption.ts";
-import type { Profile } from "../configuration/profile.ts";
+import type { Profile, PluginName } from "../configuration/profile.ts";
 import type { ClusterEventType, ClusterState } from "../state/cluster-state.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -33,8 +33,6 @@ export interface Snapshot extends Listers {
 export function activePlugins({ plugins, profile }: Snapshot): readonly Plugin[] {
   return plugins.filter((each) => profile.filters.has(each.name));
 }
-
-export type PluginName = string;
 
 export interface Plugin {
   /** Upstream's name, where upstream has the plugin. Configuration and messages use it. */

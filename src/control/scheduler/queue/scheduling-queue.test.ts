@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { PluginName } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import fc from "fast-check";
 import type { ClusterEventType } from "../state/cluster-state.ts";
 import { plugins } from "../plugins/index.ts";

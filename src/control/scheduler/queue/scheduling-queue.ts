@@ -10,7 +10,8 @@
  */
 import { Heap } from "../../../lib/base/index.ts";
 import type { ClusterEvent, ClusterEventType } from "../state/cluster-state.ts";
-import type { Plugin, PluginName } from "../plugins/plugin.ts";
+import type { Plugin } from "../plugins/plugin.ts";
+import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo, PodTemplate } from "../state/pod-template.ts";
 
 export interface Backoff {

@@ -3,7 +3,7 @@ import { createTestWorld, seededRandom } from "../../../../test/conformance/stor
 import { createFakeWorld } from "../../../lib/base/fake-world.ts";
 import type { Message } from "../../raft/index.ts";
 import { FaultyDisk } from "../log/faulty-disk.ts";
-import { openMember } from "../member.ts";
+import { openMember } from "../open-member.ts";
 import type { MemberOptions } from "../member.ts";
 import { seal, unseal } from "./envelope.ts";
 import { decodePeerMessage, encodePeerMessage } from "../peers/peer-codec.ts";

@@ -8,7 +8,7 @@ import type { CommittedEntry } from "../consensus/events.ts";
 import { startConsensusThread } from "../edge/consensus-thread.ts";
 import { createFileDisk } from "../edge/file-disk.ts";
 import { DamageError } from "../log/identity.ts";
-import { openMember } from "../member.ts";
+import { openMember } from "../open-member.ts";
 import type { Member } from "../member.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { decodeCommitted, encodeCommitted, readProposals, writeProposal } from "./thread-codec.ts";

@@ -2,7 +2,8 @@
  * Numbers for filter statuses, so that the statuses of thousands of nodes fit into a typed array. Only few distinct
  * ones exist. Pure.
  */
-import type { FilterStatus, PluginName } from "../../plugins/plugin.ts";
+import type { FilterStatus } from "../../plugins/plugin.ts";
+import type { PluginName } from "../../configuration/profile.ts";
 
 export interface PluginStatus extends FilterStatus {
   readonly plugin: PluginName;

@@ -4,7 +4,8 @@
  */
 import { isTolerated } from "../../../../api/index.ts";
 import { nodeAffinity } from "../../plugins/node-affinity.ts";
-import type { Filter, Plugin, PluginName, Score, Snapshot } from "../../plugins/plugin.ts";
+import type { Filter, Plugin, Score, Snapshot } from "../../plugins/plugin.ts";
+import type { PluginName } from "../../configuration/profile.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import { SlotTable } from "../index/slot-table.ts";

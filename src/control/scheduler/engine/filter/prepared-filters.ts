@@ -1,5 +1,6 @@
 /** The filters of all plugins, prepared for one pod. They hold until the cluster changes. Pure. */
-import type { Filter, PluginName, Snapshot } from "../../plugins/plugin.ts";
+import type { Filter, Snapshot } from "../../plugins/plugin.ts";
+import type { PluginName } from "../../configuration/profile.ts";
 import { isPortTaken, type NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";

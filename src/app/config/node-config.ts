@@ -1,0 +1,37 @@
+/** The configuration of a node: the values of its flags and of its `--config` file, and what follows from them. */
+import type { SchedulerConfiguration } from "../../control/scheduler/index.ts";
+import type { S3Settings } from "../../store/backup/index.ts";
+import type { FlagValues } from "./flags.ts";
+import type { ContainerLogLimits, KubeletPolicies } from "./kubelet-policies.ts";
+
+export interface NodeConfig extends FlagValues {
+  /** Absent: the store is embedded. */
+  readonly datastore?: DatastoreConfig;
+  /** Absent: this is the first node of a cluster, or a restart. */
+  readonly join?: JoinConfig;
+  /** Absent: one scheduler with upstream's defaults. */
+  readonly scheduler?: SchedulerConfiguration;
+  readonly s3: S3Settings;
+  readonly kubelet: KubeletPolicies;
+  readonly containerLogs: ContainerLogLimits;
+}
+
+export type RuntimeName = FlagValues["runtime"];
+
+export type Part = FlagValues["disabled"] extends ReadonlySet<infer Name> ? Name : never;
+
+/** An external etcd cluster. */
+export interface DatastoreConfig {
+  readonly endpoints: readonly string[];
+  /** PEM. Absent: the authorities that the machine trusts, and no client certificate. */
+  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
+}
+
+export interface JoinConfig {
+  /** A node of the cluster to join. */
+  readonly peer: { readonly address: string; readonly port: number };
+  readonly token: string;
+}
+
+/** As the command line and the configuration file give them, by the key of the setting. */
+export type NodeSettings = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;

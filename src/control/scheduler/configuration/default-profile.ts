@@ -1,0 +1,36 @@
+/** The profile of a scheduler without a configuration: all plugins, with the defaults of upstream. */
+import type { TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
+import { plugins } from "../plugins/index.ts";
+import type { WeightedResource, Profile } from "./profile.ts";
+
+const cpuAndMemory: readonly WeightedResource[] = [
+  { name: "cpu", weight: 1 },
+  { name: "memory", weight: 1 },
+];
+
+const systemConstraints: readonly TopologySpreadConstraint[] = [
+  { topologyKey: "kubernetes.io/hostname", whenUnsatisfiable: "ScheduleAnyway", maxSkew: 3 },
+  { topologyKey: "topology.kubernetes.io/zone", whenUnsatisfiable: "ScheduleAnyway", maxSkew: 5 },
+];
+
+export const defaultProfile: Profile = {
+  schedulerName: "default-scheduler",
+  // A plugin that has only a score refuses nothing.
+  filters: new Set(plugins.filter((each) => each.filter || !each.score).map((each) => each.name)),
+  weights: new Map(plugins.filter((each) => each.score).map((each) => [each.name, each.weight ?? 1])),
+  nodeResourcesFit: {
+    ignoredResources: [],
+    ignoredResourceGroups: [],
+    scoringStrategy: { type: "LeastAllocated", resources: cpuAndMemory },
+  },
+  nodeResourcesBalancedAllocation: { resources: cpuAndMemory },
+  volumeBinding: {
+    shape: [
+      { utilization: 0, score: 10 },
+      { utilization: 100, score: 0 },
+    ],
+  },
+  nodeAffinity: {},
+  interPodAffinity: { hardPodAffinityWeight: 1, ignorePreferredTermsOfExistingPods: false },
+  podTopologySpread: { defaultingType: "System", defaultConstraints: systemConstraints },
+};

@@ -1,0 +1,27 @@
+/** What the search of the allocator finds. */
+import type { DeviceClass, ExactDeviceRequest } from "../../../api/types/resource.v1.ts";
+import type { Consumption } from "./capacity.ts";
+import type { PooledDevice } from "./pools.ts";
+
+export interface PickedDevice {
+  readonly claim: number;
+  readonly option: RequestOption;
+  readonly device: PooledDevice;
+  readonly consumption: Consumption;
+}
+
+/** A request, or one of its alternatives, prepared for one node. */
+export interface RequestOption {
+  /** `request`, or `request/alternative`; the name in the result. */
+  readonly name: string;
+  /** Names by which constraints and configurations may refer to it. */
+  readonly names: readonly string[];
+  readonly ask: ExactDeviceRequest;
+  readonly deviceClass: DeviceClass;
+  readonly takesAll: boolean;
+  readonly count: number;
+  /** In the order in which they are tried. */
+  readonly devices: readonly PooledDevice[];
+  /** What the request would take of the device; undefined if it does not select the device. */
+  readonly suits: (device: PooledDevice) => Consumption | undefined;
+}
