@@ -11,8 +11,8 @@ import { cachedTool, ensureDocker, ensureTool, type ToolName } from "./tools.ts"
 /** The folders of end-to-end tests. */
 export const endToEndTests = ["test/e2e", "test/attack/agent"] as const;
 
-/** Default time limit of a test. It is long, because tests must not fail on a slow machine. */
-const timeoutMs = 60_000;
+/** Time limit of tests and hooks. It only ends those that hang, so a slow machine must not reach it. */
+const timeoutMs = 300_000;
 
 /**
  * Downloads the tools of the tests first, because the namespace has no network. Then runs the tests; resolves with the

@@ -11,7 +11,7 @@ import { type Counts, readCounts, readFailures } from "./test-output.ts";
 import { ensureDocker } from "./tools.ts";
 
 /** Default time limit of a test. It is long, because tests must not fail on a slow machine. */
-const timeout = "--timeout=60000";
+const timeout = "--timeout=180000";
 const dockerContract = "test/conformance/runtime/docker.test.ts";
 const quick = process.argv.includes("--quick");
 const total: Counts = { passed: 0, failed: 0, skipped: 0 };

@@ -40,7 +40,7 @@ describe.skipIf(obstacle !== undefined)("address pools", () => {
   afterAll(async () => {
     for (const node of nodes.values()) await node[Symbol.asyncDispose]();
     segment?.[Symbol.dispose]();
-  }, 120_000);
+  });
 
   const apply = (through: Cluster, ...objects: readonly object[]) =>
     through.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
@@ -72,7 +72,7 @@ describe.skipIf(obstacle !== undefined)("address pools", () => {
     const node = await first.must(["get", "pod", pod, "-o", "jsonpath={.spec.nodeName}"]);
     // With policy Local, the node that has the address also answers.
     expect(node).toBe(await announcerOf(first));
-  }, 120_000);
+  });
 
   test("a wanted address, one that is taken, and an exhausted pool", async () => {
     await apply(first, balancer("wish", { loadBalancerIP: "192.168.78.201" }));
@@ -87,7 +87,7 @@ describe.skipIf(obstacle !== undefined)("address pools", () => {
     await first.must(["delete", "service/wish"]);
     await eventually("the free address", async () => (await addressOf("late")) === "192.168.78.201");
     await first.must(["delete", "service/late", "service/rival"]);
-  }, 120_000);
+  });
 
   test("a pool that overlaps with another one is not used, and says so", async () => {
     await apply(first, pool("other", "192.168.78.201-192.168.78.210"));
@@ -100,7 +100,7 @@ describe.skipIf(obstacle !== undefined)("address pools", () => {
       "192.168.78.201-192.168.78.210 overlaps with the pool home",
     );
     await first.must(["delete", "addresspool/other"]);
-  }, 120_000);
+  });
 
   test("without a pool, a Service has the addresses of all nodes, and its port is open on each", async () => {
     await first.must(["delete", "addresspool/home"]);
@@ -118,7 +118,7 @@ describe.skipIf(obstacle !== undefined)("address pools", () => {
     const wish = { spec: { loadBalancerIP: "192.168.78.200" } };
     await first.must(["patch", "service/web", "-p", JSON.stringify(wish)]);
     await eventually("an address of the pool", async () => (await addressOf("web")) === "192.168.78.200");
-  }, 120_000);
+  });
 
   const excluded = "node.kubernetes.io/exclude-from-external-load-balancers";
 

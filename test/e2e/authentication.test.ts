@@ -35,7 +35,7 @@ describe.skipIf(obstacle !== undefined)("users and rights by configuration", () 
     write("authentication", { jwt: [issuer.configuration()] });
     write("authorization", { authorizers: builtIn });
     await cluster.start();
-  }, 60_000);
+  });
   afterAll(async () => {
     issuer?.[Symbol.dispose]();
     await cluster[Symbol.asyncDispose]();
@@ -81,7 +81,7 @@ describe.skipIf(obstacle !== undefined)("users and rights by configuration", () 
     );
     write("authorization", { authorizers: builtIn });
     await eventually("the webhook is gone", mayAsk, 30_000);
-  }, 90_000);
+  });
 
   test("a kubelet gets its certificate with a bootstrap token, and loses it with its Node", async () => {
     const secret = {
@@ -119,5 +119,5 @@ describe.skipIf(obstacle !== undefined)("users and rights by configuration", () 
     expect(await call("GET")).toBe(200);
     await cluster.must(["delete", "node", "machine"]);
     expect(await call("GET")).toBe(401);
-  }, 30_000);
+  });
 });

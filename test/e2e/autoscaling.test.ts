@@ -41,11 +41,11 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
     // The first test needs no pool.
     const example = (await Bun.file("examples/autoscaled.yaml").text()).replace(/ +nodeSelector:.*\n/, "");
     await eventually("NodePools are served", () => cluster.must(["apply", "-f", "-"], { stdin: example }));
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   test("without pods, a request to the Ingress and a connection to the Service each wait for the first one", async () => {
     await eventually(
@@ -65,7 +65,7 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
         `/api/v1/nodes/${await get("nodes", ".items[0].metadata.name")}/proxy/stats/history`,
       ]),
     ).toContain("pods");
-  }, 240_000);
+  });
 
   test.skipIf(noIp !== undefined)(
     "a request waits for a new node, which leaves nothing behind when it is idle",

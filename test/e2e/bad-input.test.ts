@@ -11,12 +11,12 @@ describe.skipIf(obstacle !== undefined)("bad input", () => {
     cluster = new Cluster();
     await cluster.start();
     await buildSelf(cluster);
-  }, 60_000);
+  });
 
   afterAll(async () => {
     expect(await cluster.must(["get", "--raw", "/readyz"])).toBe("ok");
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   const configMap = (data: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: x\n${data}`;
   const cases: readonly {

@@ -33,10 +33,10 @@ describe.skipIf(obstacle !== undefined)("certificates of a running cluster", () 
     await second.join("127.0.0.1", secret);
     await third.join("127.0.0.1", secret);
     await worker.join("127.0.0.1", await token("--role", "worker"));
-  }, 60_000);
+  });
   afterAll(async () => {
     for (const each of nodes) await each[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   test("are listed for all nodes, with a fitting exit code", async () => {
     await eventually("all nodes have reported", async () => {
@@ -46,7 +46,7 @@ describe.skipIf(obstacle !== undefined)("certificates of a running cluster", () 
     expect(found.certificates.every(({ daysLeft }) => daysLeft === 364 || daysLeft === 365)).toBe(true);
     expect((await first.cli(["certs", "show", "--all"])).code).toBe(0);
     expect((await first.cli(["certs", "show", "--within", "400d", "--data-dir", worker.dataDirectory])).code).toBe(1);
-  }, 60_000);
+  });
 
   test("of one node are renewed on request, without a restart of a server", async () => {
     const { pid } = first.agent!;

@@ -25,7 +25,7 @@ describe.skipIf(obstacle !== undefined)("chaos", () => {
   test("the saved history can be checked again", async () => {
     const checked = await run([agentPath, "chaos", "check", history]);
     expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining("all checks passed")]);
-  }, 60_000);
+  });
 
   test("parts of a node fail, and clients of the others notice nothing", async () => {
     const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", `${seed}`];

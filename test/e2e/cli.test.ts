@@ -20,11 +20,11 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
     await must(["rollout", "status", "deployment/web", "--timeout=60s"]);
     await must(["apply", "-f", "-"], boxManifest);
     await must(["wait", "pod/box", "--for=condition=Ready", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   /** A pod with two containers: one runs a shell script, the other is a web server. */
   const boxManifest = JSON.stringify({
@@ -288,7 +288,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
     expect(entries.length).toBeGreaterThan(5);
     for (const kind of "cm ep endpointslices events leases ns no po rs secrets sa svc".split(" "))
       expect(await must(["describe", kind, "-A"])).toContain("Name:");
-  }, 60_000);
+  });
 
   describe("apply and delete", () => {
     const configMap = (name: string, value: string) =>
@@ -365,7 +365,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
       expect(await must(["wait", "pods", "-l", "app=box", "--for=jsonpath={.status.phase}=Running"])).toBe(
         "pod/box condition met\n",
       );
-    }, 120_000);
+    });
 
     test("events of all objects, and of one pod", async () => {
       expect(await must(["events"])).toMatch(/^LAST SEEN +TYPE +REASON +OBJECT +MESSAGE\n/);
@@ -406,7 +406,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
         code: 0,
         lines: ["[pod/talk/main] first", "[pod/talk/main] second", "[pod/talk/side] beside"],
       });
-    }, 60_000);
+    });
   });
 
   describe("exec", () => {
@@ -445,7 +445,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
       expect(await sender.exited).toBe(0);
       expect(taken).toBeGreaterThan(0);
       expect(taken).toBeLessThan(32 * 1024 * 1024);
-    }, 60_000);
+    });
 
     test("the container stops writing when the output is not read", async () => {
       const bytes = 256 * 1024 * 1024;
@@ -468,7 +468,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
       const counted = await run(["sh", "-c", `head -c ${bytes} ${fifo} | wc -c`]);
       closeSync(held);
       expect({ code: await child.exited, bytes: Number(counted.stdout) }).toEqual({ code: 0, bytes });
-    }, 60_000);
+    });
 
     test("a terminal: raw mode, its size, Ctrl-C for the remote process, exit code", async () => {
       let screen = "";
@@ -502,7 +502,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
       await shows(/after-130/);
       type("exit 9\r");
       expect(await child.exited).toBe(9);
-    }, 60_000);
+    });
   });
 
   describe("images", () => {
@@ -579,7 +579,7 @@ describe.skipIf(obstacle !== undefined)("agent", () => {
     const ending = await start([]);
     await (await fetch(`${ending.url}/exit?code=5`)).text();
     expect(await ending.child.exited).toBe(5);
-  }, 20_000);
+  });
 
   test("reset refuses other folders, and a running node", async () => {
     const foreign = join(scratch, "foreign");

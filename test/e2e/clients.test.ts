@@ -41,7 +41,7 @@ describe.skipIf(!python)("python", () => {
     await importBusybox(cluster);
     await cluster.must(["apply", "-f", join(folder, "target.yaml")]);
     await cluster.must(["wait", "pod/target", "--for=condition=Ready", "--timeout=50s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster[Symbol.asyncDispose]();

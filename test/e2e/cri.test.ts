@@ -44,12 +44,12 @@ describe.skipIf(obstacle !== undefined || program === undefined)("containerd", (
     cluster = new Cluster(["--runtime", "cri", "--container-runtime-endpoint", `unix://${containerd.socketPath}`]);
     await cluster.start();
     await apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "page" }, data: { text: "hello" } });
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
     await containerd?.[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   test("a pod answers through its Service; logs, exec, port-forward and statistics", async () => {
     await apply(webPod("web"));
@@ -73,7 +73,7 @@ describe.skipIf(obstacle !== undefined || program === undefined)("containerd", (
       const summary = JSON.parse(await cluster.must(["get", "--raw", `/api/v1/nodes/${node}/proxy/stats/summary`]));
       return summary.pods[0].containers[0].memory.workingSetBytes > 0;
     });
-  }, 180_000);
+  });
 
   /** Each step is recognised by a line that containerd logs when the call begins. */
   const steps = ["RunPodSandbox for", "CreateContainer within", "StartContainer for", "StopPodSandbox for"];

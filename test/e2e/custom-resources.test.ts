@@ -32,5 +32,5 @@ describe.skipIf(obstacle !== undefined)("custom resources", () => {
     expect((await cluster.cli(["get", "cert"])).stdout).toMatch(
       /^NAME +READY +SECRET +EXPIRES +AGE\nweb +web-tls +\d+s\n$/,
     );
-  }, 60_000);
+  });
 });

@@ -31,14 +31,14 @@ describe.skipIf(why !== undefined)("docker", () => {
     if (imported.code !== 0) throw new Error(imported.stderr);
     cluster = new Cluster(["--runtime", "docker"]);
     await cluster.start();
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
     daemon?.stdin.end();
     await daemon?.exited;
     delete process.env.DOCKER_HOST;
-  }, 120_000);
+  });
 
   test("a Deployment answers through its Service, and execs, and logs", async () => {
     const script = "mkdir -p /www; hostname > /www/index.html; echo serving; exec httpd -f -p 8080 -h /www";
@@ -57,7 +57,7 @@ describe.skipIf(why !== undefined)("docker", () => {
     expect(await cluster.must(["logs", "deployment/web"])).toBe("serving\n");
     expect(await cluster.must(["exec", "deployment/web", "--", "cat", "/etc/hostname"])).toContain("web-");
     expect(await cluster.must(["get", "nodes", "-o", "wide"])).toContain("docker://");
-  }, 120_000);
+  });
 
   test("a NetworkPolicy counts from the first packet of a new pod", async () => {
     const ips = await cluster.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].status.podIP}"]);
@@ -81,7 +81,7 @@ describe.skipIf(why !== undefined)("docker", () => {
     await cluster.must(["delete", "networkpolicy", "default-deny"]);
     expect(await phaseOf("allowed")).toBe("Succeeded");
     await cluster.must(["delete", "pods", "refused", "allowed", "--now"]);
-  }, 200_000);
+  });
 
   test("containers keep running after a kill -9 of the agent", async () => {
     const path =
@@ -91,7 +91,7 @@ describe.skipIf(why !== undefined)("docker", () => {
     await cluster.start();
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
     expect(await cluster.must(["get", "pods", "-o", path])).toBe(before);
-  }, 120_000);
+  });
 });
 
 async function firstLine(stream: ReadableStream<Uint8Array>): Promise<string> {

@@ -50,7 +50,7 @@ describe.skipIf(obstacle !== undefined)("encryption at rest", () => {
     expect(await dataOf(restored)).toEqual({ text: secretText });
     expect(readFileSync(file).includes(readFileSync(keys, "utf8").trim().split("\n").at(-1)!)).toBe(false);
     expect(foldersWith(folder, secretText)).toEqual([]);
-  }, 120_000);
+  });
 
   test("a server that joins can read it, also with the keys that come later", async () => {
     const { stdout: token } = await first.cli(["token", "create"]);
@@ -77,7 +77,7 @@ describe.skipIf(obstacle !== undefined)("encryption at rest", () => {
     });
     for (const server of [first, second]) expect(await dataOf(server)).toEqual({ text: secretText });
     expect(keyFile(second)).toBe(keyFile(first));
-  }, 180_000);
+  });
 
   test("a worker has no keys", async () => {
     const { stdout: token } = await first.cli(["token", "create", "--role", "worker"]);
@@ -86,5 +86,5 @@ describe.skipIf(obstacle !== undefined)("encryption at rest", () => {
     const [key] = readFileSync(join(first.dataDirectory, "encryption.keys"), "utf8").trim().split("\n").slice(-1);
     expect(foldersWith(first.dataDirectory, key!)).toEqual(["encryption.keys"]);
     expect(foldersWith(worker.dataDirectory, key!)).toEqual([]);
-  }, 120_000);
+  });
 });

@@ -58,7 +58,7 @@ describe.skipIf(obstacle !== undefined || etcdctl === undefined)("the etcd API o
       },
     });
     expect([other.code === 0, other.stdout]).toEqual([false, ""]);
-  }, 30_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined || etcd === undefined)("an agent on an external etcd", () => {
@@ -96,7 +96,7 @@ describe.skipIf(obstacle !== undefined || etcd === undefined)("an agent on an ex
       const ready = await cluster.must(["get", "deployment/web", "-o", "jsonpath={.status.readyReplicas}"]);
       return ready === "5";
     });
-  }, 90_000);
+  });
 
   test("two agents share an etcd; the second one takes over when the first one stops", async () => {
     const { stdout: token } = await cluster.cli(["token", "create", "--uses", "2"]);
@@ -128,7 +128,7 @@ describe.skipIf(obstacle !== undefined || etcd === undefined)("an agent on an ex
     });
     await cluster.start();
     await second.cli(["leave", "--yes", "--timeout", "20s", "--data-dir", second.dataDirectory]);
-  }, 120_000);
+  });
 
   test("has no log of its own, and says so when it is started without the datastore flags", async () => {
     await cluster.stop();
@@ -137,5 +137,5 @@ describe.skipIf(obstacle !== undefined || etcd === undefined)("an agent on an ex
     const { code, stderr } = await mistaken.cli(flags);
     expect([code, stderr]).toEqual([1, expect.stringContaining("name it with --datastore-endpoint")]);
     await cluster.start();
-  }, 60_000);
+  });
 });

@@ -26,11 +26,11 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
     await cluster.start();
     await importBusybox(cluster);
     deployed = await deployShop("-e", "GREETING=hello");
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   const cli = (...args: string[]) => run([agentPath, ...args], { env: { KUBECONFIG: kubeconfig } });
 
@@ -69,14 +69,14 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
       expect(repaired).toContain("ingress.networking.k8s.io/worker deleted");
       await eventually("no problems", async () => (await cli("status")).code === 0);
       await must("delete", "deploy,svc", "worker");
-    }, 120_000);
+    });
 
     test("a broken update leaves the previous version serving", async () => {
       const broken = await cli("deploy", "shop", "--image", busyboxImage, "--port", "8080", "--", "/no/such");
       expect(broken.stderr).toMatch(/cannot be started[^]*The previous version still serves/);
       await deployShop("-e", "GREETING=hello");
       await eventually("the broken pod is gone", async () => !(await shopPod()).includes("\n"));
-    }, 120_000);
+    });
 
     test("does not take over objects of others", async () => {
       const { stderr } = await cli("deploy", "kubernetes", "--image", busyboxImage, "--port", "80");
@@ -124,7 +124,7 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
       return { results, state };
     };
     expect(await transcript((args) => cli(...args))).toEqual(await transcript((args) => cluster.kubectl(args)));
-  }, 120_000);
+  });
 
   test("edit sends the difference, and opens the editor again with the error", async () => {
     await cluster.must(["create", "configmap", "edited", "--from-literal=color=red"]);
@@ -251,7 +251,7 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
       expect.objectContaining({ node: "n1", check: "cluster-dns", status: "ok" }),
     );
     expect(statSync(archive).mode & 0o077).toBe(0);
-  }, 120_000);
+  });
 
   test("drain refuses a pod without a controller, waits for a budget, and ends when the pods are gone", async () => {
     await cluster.must(["run", "bare", "--image", busyboxImage, "--", "sh", "-c", server]);
@@ -269,7 +269,7 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
       new RegExp(`pod/${pod} evicted\n[^]*node/n1 drained\n$`),
     );
     expect(await must("get", "pods", "-o", "name", "--field-selector", "spec.nodeName=n1")).toBe("");
-  }, 120_000);
+  });
 });
 
 test.skipIf(obstacle !== undefined)(

@@ -41,12 +41,12 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
     ca = await createAuthority({ commonName: "extension", nowMs, validDays: 2 });
     await apply(...(await extension()));
     await cluster.must(["wait", "pod/extension", "--for=condition=Ready", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     for (const server of servers) await server[Symbol.asyncDispose]();
     segment?.[Symbol.dispose]();
-  }, 60_000);
+  });
 
   const apply = (...objects: readonly object[]) =>
     cluster.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
@@ -112,7 +112,7 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
       );
     }
     await cluster.must(["delete", "mutatingwebhookconfiguration", "extension"]);
-  }, 60_000);
+  });
 
   test("as the server of an API group", async () => {
     await apply({
@@ -141,5 +141,5 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
     ]);
     const gone = await cluster.kubectl(["get", "flunders"]);
     expect(gone.stderr).toContain("the server is currently unable to handle the request");
-  }, 90_000);
+  });
 });

@@ -102,7 +102,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await node.ask(cluster, "POST", deployments, web(2));
     await node.ask(cluster, "POST", services, webService);
     [pod] = await node.settled(cluster);
-  }, 60_000);
+  });
 
   afterAll(async () => {
     await cluster[Symbol.asyncDispose]();
@@ -148,7 +148,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     expect(containerOf(pod).lastState.terminated).toMatchObject({ exitCode: 137 });
     expect(containerOf(pod).restartCount).toBe(containerOf(before).restartCount + 1);
     await once();
-  }, 60_000);
+  });
 
   test("a pause process is killed: its containers end, and the pod starts again", async () => {
     const before = await again();
@@ -159,7 +159,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
       left.filter(({ pid, command }) => node.processes().some((each) => each.pid === pid && each.command === command)),
     ).toEqual([]);
     await once();
-  }, 60_000);
+  });
 
   test("the shim is killed, alone and together with the agent: no container ends", async () => {
     const ids = async () => (await node.settled(cluster)).map(containerIdOf).sort();
@@ -173,7 +173,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await eventually("exec works", execs);
     expect(await ids()).toEqual(before);
     await once();
-  }, 60_000);
+  });
 
   test("a monitor, the shim and the agent are killed together", async () => {
     const before = await again();
@@ -184,7 +184,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await cluster.start();
     pod = await restarted(before);
     await once();
-  }, 60_000);
+  });
 
   test("the network device of a pod is deleted: the pod becomes reachable again", async () => {
     using route = new RouteSocket();
@@ -201,7 +201,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     );
     [pod] = await node.settled(cluster);
     await once();
-  }, 120_000);
+  });
 
   test("all firewall rules are deleted: Services answer again", async () => {
     using rules = new NftSocket();
@@ -218,7 +218,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
       async () => names.filter((name) => rules.table(name) !== undefined).length === 2,
     );
     await once();
-  }, 120_000);
+  });
 
   test("the agent is stopped with SIGSTOP and continues: nothing restarts", async () => {
     const before = (await node.settled(cluster)).map((each) => containerOf(each).containerID).sort();
@@ -231,7 +231,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     });
     expect((await node.settled(cluster)).map((each) => containerOf(each).containerID).sort()).toEqual(before);
     await once();
-  }, 120_000);
+  });
 
   test("a pause process is killed whose pod shares process IDs: all processes of the pod end", async () => {
     const { spec } = sleeper("shared");
@@ -256,7 +256,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
       async () => (await node.ask(cluster, "GET", `${node.pods}/shared`)).code === 404,
     );
     await once();
-  }, 60_000);
+  });
 
   test("a log file is deleted: other logs can be read, and the container keeps running", async () => {
     const found = await run([
@@ -272,7 +272,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await run(["rm", path!]);
     expect((await cluster.kubectl(["logs", pod.metadata.name])).stderr).not.toContain("Internal");
     await once();
-  }, 60_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("the disk", () => {
@@ -329,7 +329,7 @@ describe.skipIf(obstacle !== undefined)("the disk", () => {
     const after = new Set((await node.list(cluster, configMaps)).map((each) => each.metadata.name));
     expect([...acknowledged, "after"].filter((name) => !after.has(name))).toEqual([]);
     await node.settled(cluster);
-  }, 180_000);
+  });
 
   test("is read-only: the agent refuses to start and says why", async () => {
     await using disk = await SmallDisk.create(40);
@@ -344,7 +344,7 @@ describe.skipIf(obstacle !== undefined)("the disk", () => {
     expect(failure).toContain("read-only");
     await run(["mount", "-o", "remount,rw", cluster.dataDirectory]);
     await cluster.start();
-  }, 60_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("the log", () => {
@@ -388,7 +388,7 @@ describe.skipIf(obstacle !== undefined)("the log", () => {
     expect((await node.list(cluster, configMaps)).filter((each) => each.metadata.name.startsWith("c-")).length).toBe(
       20,
     );
-  }, 60_000);
+  });
 
   test("has a wrong byte in the middle: the start is refused and says what to do", async () => {
     await using cluster = new Cluster();
@@ -415,7 +415,7 @@ describe.skipIf(obstacle !== undefined)("the log", () => {
     expect((await node.list(cluster, configMaps)).filter((each) => each.metadata.name.startsWith("c-")).length).toBe(
       20,
     );
-  }, 60_000);
+  });
 });
 
 const deployments = "/apis/apps/v1/namespaces/default/deployments";

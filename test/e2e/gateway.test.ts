@@ -29,11 +29,11 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
     await buildSelf(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   test("a Gateway gets an address, and its routes lead to the pods", async () => {
     await cluster.must(["apply", "-f", "examples/gateway.yaml"]);
@@ -42,7 +42,7 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
     expect(await cluster.must(address)).toMatch(/^\d+\.\d+\.\d+\.\d+$/);
     await eventually("an answer", async () => (await statusOf("shop.example.com", "/")) === 200 || undefined);
     expect(await statusOf("other.example.com", "/")).toBe(404);
-  }, 60_000);
+  });
 
   test("another port is opened while a listener has it", async () => {
     const listeners = (ports: readonly number[]) =>
@@ -57,7 +57,7 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
       async () => (await statusOf("shop.example.com", "/", 8089)) === undefined || undefined,
     );
     expect(await statusOf("shop.example.com", "/")).toBe(200);
-  }, 60_000);
+  });
 
   test("a route that is not served says why", async () => {
     const spec = { parentRefs: [{ name: "public", sectionName: "none" }] };
@@ -79,7 +79,7 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
     expect(await eventually("an Event", async () => (await cluster.must(events)) || undefined)).toBe(
       "NoMatchingParent",
     );
-  }, 60_000);
+  });
 
   test("a listener for HTTPS that names no certificate gets one of the cluster", async () => {
     const patch = { spec: { listeners: [{ name: "https", port: 443, protocol: "HTTPS" }] } };
@@ -97,7 +97,7 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
         socket.on("error", () => resolve(false));
       });
     await eventually("a trusted certificate", isTrusted);
-  }, 60_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("Gateways with addresses of their own", () => {
@@ -136,5 +136,5 @@ describe.skipIf(obstacle !== undefined)("Gateways with addresses of their own", 
       await second[Symbol.asyncDispose]();
       await first[Symbol.asyncDispose]();
     }
-  }, 240_000);
+  });
 });

@@ -53,11 +53,11 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     await buildSelf(cluster);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   test("an Ingress without a class gets an address, and its host leads to the pods", async () => {
     await cluster.must(["create", "ingress", "web", "--rule=shop.test/=web:80"]);
@@ -65,7 +65,7 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     const answer = await eventually("an answer", () => get("shop.test", "/").catch(() => undefined));
     expect(answer.status).toBe(200);
     expect(JSON.parse(answer.body)).toMatchObject({ message: "hello from kubun" });
-  }, 60_000);
+  });
 
   test("a request for an unknown host or path gets a page that names both", async () => {
     const unknownPath = await get("shop.test", "/other?x=1", "text/html");
@@ -83,7 +83,7 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     const node = await cluster.must(["get", "nodes", "-o", "jsonpath={.items[0].metadata.name}"]);
     const metrics = await cluster.must(["get", "--raw", `/api/v1/nodes/${node}/proxy/metrics`]);
     expect(metrics).toContain('kubun_ingress_requests_total{kind="Ingress",namespace="default",name="web",code="200"}');
-  }, 30_000);
+  });
 
   test("a host belongs to the namespace that has named it first", async () => {
     await cluster.must(["create", "namespace", "rival"]);
@@ -93,7 +93,7 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     expect(message).toContain("the host shop.test belongs to the namespace default");
     expect((await get("shop.test", "/")).status).toBe(200);
     expect((await get("shop.test", "/all")).status).toBe(404);
-  }, 30_000);
+  });
 
   test("a host without a certificate gets one of the cluster", async () => {
     const name = await eventually("a certificate", async () => {
@@ -110,7 +110,7 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
       "jsonpath={.items[*].message}",
     ];
     expect(await cluster.must(events)).toContain("the cluster has signed a certificate for shop.test");
-  }, 30_000);
+  });
 
   test("a certificate of a Secret is used for its host, as soon as it is there and when it is replaced", async () => {
     await cluster.must(["create", "ingress", "safe", "--rule=safe.test/*=web:80,tls=safe-tls"]);
@@ -134,7 +134,7 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
       });
     }
     expect((await certificateFor("other.test")).subject.CN).toContain("no certificate");
-  }, 60_000);
+  });
 
   test("no request fails while all pods are replaced", async () => {
     let isOver = false;
@@ -152,5 +152,5 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     isOver = true;
     await asking;
     expect([...statuses.keys()]).toEqual(["200"]);
-  }, 90_000);
+  });
 });

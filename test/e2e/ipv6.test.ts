@@ -57,7 +57,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
   afterAll(async () => {
     for (const node of nodes) await node[Symbol.asyncDispose]();
     segment?.[Symbol.dispose]();
-  }, 120_000);
+  });
 
   const apply = (...objects: readonly object[]) =>
     first.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
@@ -95,7 +95,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
       `${(await ipsOf("web")).at(-1)}\tweb`,
     );
     await eventually("the API server", () => inClient("nc -w 10 $KUBERNETES_SERVICE_HOST 443 -e true"));
-  }, 180_000);
+  });
 
   test("port-forward reaches a program that listens on ::1", async () => {
     await inClient("httpd -p '[::1]:8081' -h /tmp > /dev/null 2>&1");
@@ -110,7 +110,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
     ];
     await using _forwarder = Bun.spawn([...segment.machines[0]!.inside(command)], { stdout: "ignore" });
     expect(await askFromOutside(segment.machines[0]!.addresses.at(-1)!, 9000)).toBe("::1");
-  }, 120_000);
+  });
 
   test("DNS has AAAA and PTR records", async () => {
     const clusterIp = (await get<Service>("service/web")).spec!.clusterIPs!.at(-1)!;
@@ -119,7 +119,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
     await hasAnswer("-type=AAAA web.default.svc.cluster.local", clusterIp);
     await hasAnswer(clusterIp, "web.default.svc.cluster.local");
     await hasAnswer("-type=AAAA all.default.svc.cluster.local", (await ipsOf("web")).at(-1)!);
-  }, 120_000);
+  });
 
   test("a node announces the addresses of a load balancer, and the other one takes them over", async () => {
     const addresses = families.map((family) => poolAddresses[family]);
@@ -138,7 +138,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
     await first.must(["label", "node/m2", `${excluded}-`]);
     await first.must(["label", "node/m1", `${excluded}=`]);
     for (const address of addresses) await eventually("m2 announces", () => isDirect(address));
-  }, 180_000);
+  });
 
   test("a NetworkPolicy binds every family", async () => {
     const [client, web] = await Promise.all([ipsOf("client"), ipsOf("web")]);
@@ -152,7 +152,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
     await eventually("no family is open", async () => (await countOpen()) === 0);
     await apply(allow({ podSelector: { matchLabels: { app: "client" } } }));
     await eventually("all families are open", async () => (await countOpen()) === web.length);
-  }, 180_000);
+  });
 
   test("agent reset leaves no device, address, route or rule", async () => {
     const { inside } = segment.machines[1]!;
@@ -171,7 +171,7 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
         expect(places.filter((place) => /^(10\.4|fd00:)/.test(place))).toEqual([]);
       }
     });
-  }, 120_000);
+  });
 });
 
 const seenAddress = (answer: string): string => canonicalIp(withoutMapping(splitHostPort(answer.trim()).host))!;

@@ -50,10 +50,10 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
     await second.join("localhost", secret);
     // A node can join through any other node.
     await third.join("127.0.0.2:6443", secret);
-  }, 60_000);
+  });
   afterAll(async () => {
     for (const each of nodes) await each[Symbol.asyncDispose]();
-  }, 30_000);
+  });
 
   test("has three voters, and every node shows them", async () => {
     for (const each of nodes) await eventually("three voters", async () => isVoting(await roles(each), 3));
@@ -156,7 +156,7 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
     // No pod runs twice.
     const pods = await first.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}"]);
     expect(new Set(pods.split(" ")).size).toBe(pods.split(" ").length);
-  }, 180_000);
+  });
 
   test("accepts writes during a rolling restart of all servers", async () => {
     for (const each of nodes) {
@@ -169,7 +169,7 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
       await each.join();
     }
     await eventually("three voters", async () => isVoting(await roles(first), 3));
-  }, 90_000);
+  });
 
   test("without a quorum, writes fail, reads of old data work, and status shows the reason", async () => {
     const asked = first;
@@ -197,7 +197,7 @@ describe.skipIf(obstacle !== undefined)("a cluster of several nodes", () => {
     await second.join();
     await third.join();
     await eventually("writes again", async () => (await asked.kubectl(["create", "configmap", "later"])).code === 0);
-  }, 120_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("a cluster that has lost its quorum for good", () => {
@@ -238,7 +238,7 @@ describe.skipIf(obstacle !== undefined)("a cluster that has lost its quorum for 
     } finally {
       for (const each of nodes) await each[Symbol.asyncDispose]();
     }
-  }, 120_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("a joining node", () => {
@@ -286,7 +286,7 @@ describe.skipIf(obstacle !== undefined)("a joining node", () => {
     await using other = node(5);
     await other.join("127.0.0.1", rotated.stdout.trim());
     for (const each of [other, failed]) await each.cli(["leave", "--yes", "--data-dir", each.dataDirectory]);
-  }, 60_000);
+  });
 
   test("cannot have the name of a node that is ready", async () => {
     const secret = await token(cluster);
@@ -318,7 +318,7 @@ describe.skipIf(obstacle !== undefined)("a joining node", () => {
     await worker.stop();
     await worker.join();
     await eventually("the worker is back", async () => (await cluster.must(["get", "node", "n5"])).includes(" Ready"));
-  }, 60_000);
+  });
 
   test("joins again with its old name after the loss of its disk, as a new member", async () => {
     const lost = node(6);
@@ -336,7 +336,7 @@ describe.skipIf(obstacle !== undefined)("a joining node", () => {
     await eventually("the node is a learner", async () => (await roles(cluster))["n6"] === "learner");
     await cluster.cli(["member", "remove", "n6"]);
     await eventually("the old member is gone", async () => (await roles(cluster))["n6"] === undefined);
-  }, 60_000);
+  });
 
   test("leaves: its pods move, its vote goes to another server, its Node is deleted", async () => {
     const [second, third] = [node(8), node(9)];
@@ -377,7 +377,7 @@ describe.skipIf(obstacle !== undefined)("a joining node", () => {
     const last = await cluster.cli(["leave", "--yes", "--data-dir", cluster.dataDirectory]);
     expect([last.code, last.stderr]).toEqual([1, expect.stringContaining("the only server")]);
     await Promise.all([second[Symbol.asyncDispose](), third[Symbol.asyncDispose]()]);
-  }, 120_000);
+  });
 
   test("a copy of a node's data on another machine is refused", async () => {
     await using copied = node(7);
@@ -389,7 +389,7 @@ describe.skipIf(obstacle !== undefined)("a joining node", () => {
     const flags = ["--bind", "127.0.0.7", "--data-dir", copied.dataDirectory, ...copied.flags];
     const { code, stderr } = await run([agentPath, "join", ...flags]);
     expect([code, stderr]).toEqual([1, expect.stringContaining("belongs to another machine")]);
-  }, 60_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("a cluster that has lost its spare server", () => {
@@ -399,7 +399,7 @@ describe.skipIf(obstacle !== undefined)("a cluster that has lost its spare serve
 
   afterAll(async () => {
     for (const each of nodes) await each[Symbol.asyncDispose]();
-  }, 30_000);
+  });
 
   test("promotes a worker to a server, but none that joined with a worker's token", async () => {
     await first.start();
@@ -433,5 +433,5 @@ describe.skipIf(obstacle !== undefined)("a cluster that has lost its spare serve
       const back = (await members(first)).find(({ name }) => name === "n2");
       return back?.role === "learner" && back.isActive === true;
     });
-  }, 150_000);
+  });
 });

@@ -39,8 +39,6 @@ const cases: readonly KubectlCase[] = [
   ...customResourceCases,
 ];
 
-const timeoutMs = 60_000;
-
 describe.skipIf(obstacle !== undefined)("kubectl matrix", () => {
   let cluster: Cluster;
   const clients = new Map<number, Kubectl>();
@@ -51,17 +49,17 @@ describe.skipIf(obstacle !== undefined)("kubectl matrix", () => {
     await importBusybox(cluster);
     for (const version of found) clients.set(version.minor, new Kubectl(cluster, version));
     await Promise.all([...clients.values()].map((each) => each.prepare()));
-  }, 120_000);
+  });
 
   afterAll(async () => {
     for (const each of clients.values()) each[Symbol.dispose]();
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   for (const version of found) {
     describe(`kubectl ${version.label}`, () => {
       for (const { name, run } of fitting(cases, version.minor)) {
-        test.concurrent(name, () => run(clients.get(version.minor)!), timeoutMs);
+        test.concurrent(name, () => run(clients.get(version.minor)!));
       }
     });
   }
@@ -70,7 +68,7 @@ describe.skipIf(obstacle !== undefined)("kubectl matrix", () => {
   for (const version of found) {
     describe(`kubectl ${version.label} and the node`, () => {
       for (const { name, run } of fitting(nodeCases, version.minor)) {
-        test(name, () => run(clients.get(version.minor)!), timeoutMs);
+        test(name, () => run(clients.get(version.minor)!));
       }
     });
   }

@@ -18,11 +18,11 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
     await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
     await cluster.must(["create", "deployment", "web", `--image=${selfImage}`, "--port=8080", "--", "agent", "hello"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   const get = (what: string, path: string) => cluster.must(["get", ...what.split(" "), "-o", `jsonpath=${path}`]);
 
@@ -96,7 +96,7 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
     await cluster.must(["rollout", "undo", "deploy/web"]);
     await cluster.must(["rollout", "status", "deploy/web", "--timeout=60s"]);
     expect(await get("deploy web", "{.spec.template.spec.containers[0].image}")).toBe(selfImage);
-  }, 120_000);
+  });
 
   test("explain, api-resources, api-versions, version", async () => {
     expect(await cluster.must(["explain", "pod.spec.containers.livenessProbe"])).toContain("periodSeconds");
@@ -140,7 +140,7 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
     await cluster.must(["delete", "pod", "box", "--timeout=30s"]);
     expect(await follower.exited).toBe(0);
     expect((await text).split("\n").sort().join()).toBe(",first,second");
-  }, 120_000);
+  });
 
   test("run --rm -i streams a short command", async () => {
     const result = await cluster.kubectl([
@@ -157,7 +157,7 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
       "sleep 1; echo done",
     ]);
     expect({ code: result.code, text: result.stdout }).toEqual({ code: 0, text: expect.stringContaining("done") });
-  }, 60_000);
+  });
 
   test("expose and port-forward", async () => {
     await cluster.must(["expose", "deploy/web", "--port=80", "--target-port=8080"]);
@@ -178,7 +178,7 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
       forward.kill();
       await forward.exited;
     }
-  }, 60_000);
+  });
 
   test("a deleted namespace takes all its objects with it", async () => {
     await cluster.must(["create", "namespace", "short"]);
@@ -196,5 +196,5 @@ describe.skipIf(obstacle !== undefined)("kubectl", () => {
     await cluster.must(["wait", "-n", "short", "--for=condition=Available", "deployment/inner", "--timeout=60s"]);
     await cluster.must(["delete", "namespace", "short", "--timeout=60s"]);
     expect((await cluster.kubectl(["get", "namespace", "short"])).stderr).toContain("NotFound");
-  }, 120_000);
+  });
 });

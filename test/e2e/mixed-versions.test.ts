@@ -54,7 +54,7 @@ describe.skipIf(previous === undefined)("a cluster of two versions", () => {
   }
   afterAll(async () => {
     for (const node of nodes.toReversed()) await node[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   /** A write through each node can be read through all others. */
   async function expectAgreement(name: string): Promise<void> {
@@ -85,7 +85,7 @@ describe.skipIf(previous === undefined)("a cluster of two versions", () => {
     await add(previous!, simulated).join("127.0.0.2", ofWorkers);
     await founder.must(["wait", "--for=condition=Ready", "nodes", "--all", "--timeout=55s"]);
     await expectAgreement("joined");
-  }, 240_000);
+  });
 
   test("each version starts on the data of the other, and adopts its containers", async () => {
     const [first, second] = nodes as [Cluster, Cluster];

@@ -20,14 +20,14 @@ describe.skipIf(obstacle !== undefined)("monitoring", () => {
     cluster = new Cluster(["--pod-logs", join(logs, "pods"), "--node-name", "n1"]);
     await cluster.start();
     await importBusybox(cluster);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
     // `agent reset` has removed the logs of all pods.
     expect([readdirSync(join(logs, "pods")), readdirSync(join(logs, "containers"))]).toEqual([[], []]);
     rmSync(logs, { recursive: true });
-  }, 60_000);
+  });
 
   test("kubelets are verified with the CA that pods have, and serve what RBAC allows", async () => {
     await cluster.must(["create", "serviceaccount", "metrics"]);
@@ -89,7 +89,7 @@ describe.skipIf(obstacle !== undefined)("monitoring", () => {
     expect(existsSync(join(logs, "pods", `default_talk_${uid}`, "talk/0.log"))).toBe(true);
     await cluster.must(["delete", "pod", "talk", "--now"]);
     expect(readFileSync(link, "utf8")).toContain("problem");
-  }, 120_000);
+  });
 
   test("kubectl top shows what nodes and pods use", async () => {
     const script = "while true; do :; done";
@@ -98,7 +98,7 @@ describe.skipIf(obstacle !== undefined)("monitoring", () => {
     expect(await cluster.must(["top", "nodes", "--no-headers"])).toMatch(/^n1 +[1-9]\d*m +\d+% +[1-9]\d*Mi +\d+%/);
     expect(await cluster.must(["top", "pods", "--no-headers"])).toMatch(/^busy +[1-9]\d*m +\d+Mi/m);
     await cluster.must(["delete", "pod", "busy", "--now"]);
-  }, 120_000);
+  });
 
   test("kubectl get --raw reads metrics and logs of a node", async () => {
     const raw = (path: string) => cluster.must(["get", "--raw", `/api/v1/nodes/n1/proxy/${path}`]);

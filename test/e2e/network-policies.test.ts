@@ -42,13 +42,13 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     await cluster.must(["wait", "pod", "--all", "--for=condition=Ready", "--timeout=60s"]);
     await cluster.must(["expose", "pod", "web", "--port=80", "--target-port=http"]);
     webIp = await cluster.must(["get", "pod", "web", "-o", "jsonpath={.status.podIP}"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     for (const node of [worker, cluster]) await node?.[Symbol.asyncDispose]();
     nft?.[Symbol.dispose]();
     segment?.[Symbol.dispose]();
-  }, 60_000);
+  });
 
   const ownTables = () => nft.tables().filter((name) => name.startsWith("kubun-policies"));
 
@@ -86,7 +86,7 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     await opens("friend", "web");
     expect(await reaches("friend", `${webIp}:9090`)).toBe(false);
     expect(await reaches("stranger", "web")).toBe(false);
-  }, 60_000);
+  });
 
   test("nodes reach pods of other nodes, and outside clients do not reach them through a node", async () => {
     await cluster.must(["patch", "service", "web", "-p", '{"spec":{"type":"NodePort"}}']);
@@ -100,7 +100,7 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     await eventually("both node ports are open", async () => (await get(server!)) && (await get(other!)));
     await apply("friends", friendsOnly);
     await eventually("both node ports are closed", async () => !(await get(server!)) && !(await get(other!)));
-  }, 60_000);
+  });
 
   test("new pods that connect at once: the friend's first packet passes, and no packet of a stranger", async () => {
     const names = ["m1", "m2"].flatMap((node) => [1, 2].flatMap((n) => [`friend-${n}-${node}`, `other-${n}-${node}`]));
@@ -121,7 +121,7 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     for (const name of ["friend-1-m1", "friend-2-m1"]) {
       expect(tcpCounters(await cluster.must(["logs", name]))).toMatchObject({ ActiveOpens: "1", RetransSegs: "0" });
     }
-  }, 120_000);
+  });
 
   test("egress to a block with an exception, and to the name server", async () => {
     const except = [`${webIp}/32`];
@@ -132,7 +132,7 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     expect(code).toBe(0);
     await apply("out", { podSelector: { matchLabels: friend }, policyTypes: ["Egress"], egress: [{}] });
     await opens("friend", `${webIp}:8080`);
-  }, 60_000);
+  });
 
   test("the rules stay when the process that owns them ends, and its successor goes on", async () => {
     const { pid } = cluster.agent!;
@@ -146,7 +146,7 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     await opens("stranger", `${webIp}:8080`);
     await apply("friends", friendsOnly);
     await closes("stranger", `${webIp}:8080`);
-  }, 60_000);
+  });
 
   test("rules that another program has removed come back, and go with the last policy", async () => {
     for (const name of ownTables()) nft.commit(new NftBatch().deleteTable(name));
@@ -154,14 +154,14 @@ describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
     await cluster.must(["delete", "networkpolicy", "--all"]);
     await opens("stranger", `${webIp}:8080`);
     expect(ownTables()).toEqual([]);
-  }, 60_000);
+  });
 
   test("agent reset removes the rules", async () => {
     await apply("last", { podSelector: {} });
     await eventually("there are rules again", async () => ownTables().length > 0);
     await cluster[Symbol.asyncDispose]();
     expect(ownTables()).toEqual([]);
-  }, 60_000);
+  });
 });
 
 /** From two lines of /proc/net/snmp: names and values. */

@@ -37,12 +37,12 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     for (const name of ["web", "probe"]) {
       await first.must(["rollout", "status", `deployment/${name}`, "--timeout=60s"]);
     }
-  }, 120_000);
+  });
 
   afterAll(async () => {
     for (const node of nodes) await node[Symbol.asyncDispose]();
     segment?.[Symbol.dispose]();
-  }, 60_000);
+  });
 
   const pods = async (
     app = "web",
@@ -77,7 +77,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
       },
       90_000,
     );
-  }, 120_000);
+  });
 
   test("pods can be reached from every node, and from each other", async () => {
     const all = await pods();
@@ -93,7 +93,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
         expect(JSON.parse(answer).message).toBe("across");
       }
     }
-  }, 60_000);
+  });
 
   test("a Service answers at its ClusterIP and at the port of every node, with pods of all nodes", async () => {
     const clusterIp = await first.must(["get", "service", "web", "-o", "jsonpath={.spec.clusterIP}"]);
@@ -113,7 +113,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
         expect([...seen].sort()).toEqual(names);
       }
     }
-  }, 60_000);
+  });
 
   test("logs and exec reach pods of every node through every server", async () => {
     for (const { name } of await pods()) {
@@ -123,7 +123,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
         expect(stdout).toContain("kubernetes");
       }
     }
-  }, 60_000);
+  });
 
   test("the Service kubernetes has every server as an endpoint", async () => {
     await eventually("three endpoints", async () => {
@@ -157,7 +157,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     }
     await eventually("the node is ready", () => ready("m3"));
     expect(await running()).toEqual(before);
-  }, 120_000);
+  });
 
   test("a node that is cut off from the leader only loses nothing", async () => {
     const { stdout } = await first.cli(["member", "list", "-o", "json"]);
@@ -173,7 +173,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     }
     await eventually("the node is ready", () => ready(victim.name));
     expect(await running()).toEqual(before);
-  }, 120_000);
+  });
 
   test("the pods of a dead machine are replaced on others, and stop when the machine is back", async () => {
     const victim = nodes[2]!;
@@ -206,7 +206,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     });
     const names = new Set((await pods()).map(({ name }) => name));
     for (const { name } of lost) expect(names.has(name)).toBe(false);
-  }, 180_000);
+  });
 
   test("a node that is cut off stops a pod with a fence before the pod starts on another node", async () => {
     await first.must(["apply", "-f", "-"], { stdin: fencedManifest });
@@ -234,7 +234,7 @@ describe.skipIf(obstacle !== undefined)("three machines", () => {
     expect(hasRunTwice).toBe(false);
     await eventually("the node is back", () => ready(machine.name));
     expect(await answers()).toBe(false);
-  }, 180_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("a server with two workers", () => {
@@ -260,7 +260,7 @@ describe.skipIf(obstacle !== undefined)("a server with two workers", () => {
     segment.machines[0]!.setConnected(true);
     await eventually("all nodes are ready", async () => (await readyNodes()) === 3);
     expect(await pods()).toEqual(before);
-  }, 180_000);
+  });
 });
 
 describe.skipIf(obstacle !== undefined)("a server with a worker", () => {
@@ -310,7 +310,7 @@ describe.skipIf(obstacle !== undefined)("a server with a worker", () => {
       return (await run(segment.machines[1]!.inside(["curl", "-sko/dev/null", "-w%{http_code}", ...pair, url]))).stdout;
     };
     expect([await statusAs("kubelet"), await statusAs("dns")]).toEqual(["200", "403"]);
-  }, 180_000);
+  });
 });
 
 const bareManifest = `

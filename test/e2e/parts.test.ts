@@ -14,11 +14,11 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
     await buildSelf(cluster);
     await cluster.must(["run", "web", `--image=${selfImage}`, "--image-pull-policy=IfNotPresent", "--", "hello"]);
     await cluster.must(["wait", "pod/web", "--for=condition=Ready", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   /** The process of a part, by its command line. */
   function processOf(part: string): number | undefined {

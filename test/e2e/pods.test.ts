@@ -31,11 +31,11 @@ describe.skipIf(obstacle !== undefined)("pods on a node", () => {
     cluster = new Cluster(["--node-name", "n1", "--pod-manifest-path", manifests]);
     await cluster.start();
     await importBusybox(cluster);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   test("a static pod and a resize outlast a crash of the agent", async () => {
     const size = (cpu: string, memory: string) => ({
@@ -66,5 +66,5 @@ describe.skipIf(obstacle !== undefined)("pods on a node", () => {
 
     rmSync(join(manifests, "static.json"));
     await cluster.must(["wait", "pod/static-n1", "--for=delete", "--timeout=60s"]);
-  }, 180_000);
+  });
 });

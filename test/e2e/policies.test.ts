@@ -41,7 +41,7 @@ describe.skipIf(obstacle !== undefined)("policies", () => {
     ]);
     const environment = await shop("get", "pod", "web", "-o", "jsonpath={.spec.containers[0].env}");
     expect(environment.stdout).toBe('[{"name":"TZ","value":"UTC"}]');
-  }, 60_000);
+  });
 
   test("have their type errors in their status", async () => {
     await using cluster = new Cluster();
@@ -55,5 +55,5 @@ describe.skipIf(obstacle !== undefined)("policies", () => {
     const broken = await cluster.kubectl(["apply", "-f", "-"], { stdin: typo.replace("> 1", "> ") });
     expect(broken.stderr).toContain("spec.validations[0].expression: Invalid value: ");
     expect(broken.stderr).toContain("compilation failed: ERROR: <input>:1:22: Syntax error");
-  }, 60_000);
+  });
 });

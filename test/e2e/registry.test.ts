@@ -33,12 +33,12 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
     await cluster.start();
     const tar = await busyboxTar();
     for (const registry of [open, locked]) await registry.push("tools/busybox", "1", tar);
-  }, 60_000);
+  });
 
   afterAll(async () => {
     await Promise.all([open?.stop(), locked?.stop()]);
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   const pod = (name: string, image: string, extra: object = {}) =>
     JSON.stringify({
@@ -71,7 +71,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
     await cluster.must(["create", "-f", "-"], { stdin: pod("by-digest", reference) });
     expect(await finished("by-digest")).toBe("pulled and run\n");
     expect(await cluster.must(["describe", "pod", "by-tag"])).toContain("Successfully pulled image");
-  }, 60_000);
+  });
 
   test("a pod waits for a mirror that is down, and starts when it is back", async () => {
     await cluster.must(["create", "-f", "-"], { stdin: pod("mirrored", "example.com/busybox:1") });
@@ -85,7 +85,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
     } finally {
       await back.stop();
     }
-  }, 90_000);
+  });
 
   test("a tag that does not exist gives an error", async () => {
     await cluster.must(["create", "-f", "-"], { stdin: pod("no-tag", "127.0.0.1:5000/tools/busybox:2") });
@@ -111,7 +111,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
     const stdin = pod("let-in", image, { imagePullSecrets: [{ name: "pull" }] });
     await cluster.must(["create", "-f", "-"], { stdin });
     expect(await finished("let-in")).toBe("pulled and run\n");
-  }, 60_000);
+  });
 });
 
 interface Registry {

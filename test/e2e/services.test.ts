@@ -13,11 +13,11 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   /** Returns the log: `kubectl run --attach` misses what a container prints before the client is attached. */
   const runInPod = async (...command: readonly string[]) => {
@@ -42,7 +42,7 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     await cluster.must(["delete", "service/kube-dns", "-n", "kube-system"]);
     expect(await ask("kubernetes.default.svc.cluster.local")).toContain("Address: 10.43.0.1");
     expect(await address()).toBe("10.43.0.10");
-  }, 60_000);
+  });
 
   /** Creates a Service of type LoadBalancer for the web server. */
   const expose = (name: string, port: number) =>
@@ -76,7 +76,7 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     await cluster.must(["wait", "service/rival", "--for=jsonpath={.status.loadBalancer.ingress}", "--timeout=30s"]);
     expect((await request(`http://${address}:8088/`)).message).toBe("hello from kubun");
     await cluster.must(["delete", "service/rival"]);
-  }, 60_000);
+  });
 
   test("with policy Local, the health check port tells whether the node has endpoints", async () => {
     await expose("local", 8089);
@@ -94,7 +94,7 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     await cluster.must(["set", "selector", "service/local", "app=none"]);
     await eventually("no endpoints", async () => (await check())?.[0] === 503);
     await cluster.must(["delete", "service/local"]);
-  }, 60_000);
+  });
 
   const apply = (...objects: readonly object[]) =>
     cluster.must(["apply", "-f", "-"], { stdin: objects.map((each) => JSON.stringify(each)).join("\n---\n") });
@@ -130,7 +130,7 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     expect(JSON.parse(await cluster.must(conditions))).toEqual({ ready: false, serving: true, terminating: true });
     expect((await ask()).pod).toBe("last");
     await cluster.must(["delete", "pod/last", "service/last", "--now"]);
-  }, 90_000);
+  });
 
   test("ClusterIPs are objects, and a further range gives addresses", async () => {
     const address = await cluster.must(["get", "service/web", "-o", "jsonpath={.spec.clusterIP}"]);
@@ -147,7 +147,7 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     const answer = await eventually("an answer", async () => JSON.parse(await fetchInside("http://10.44.0.7/")));
     expect(answer).toMatchObject({ message: "hello from kubun" });
     await cluster.must(["delete", "service/far", "servicecidr/more"]);
-  }, 90_000);
+  });
 
   test("a Service without selector leads to its Endpoints", async () => {
     const ip = await cluster.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[0].status.podIP}"]);
@@ -161,5 +161,5 @@ describe.skipIf(obstacle !== undefined)("Services", () => {
     const { message } = await eventually("an answer", () => request(`http://${address}/`));
     expect(message).toBe("hello from kubun");
     await cluster.must(["delete", "service/elsewhere"]);
-  }, 60_000);
+  });
 });

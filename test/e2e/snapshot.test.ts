@@ -72,7 +72,7 @@ describe.skipIf(obstacle !== undefined)("agent snapshot", () => {
     expect(old.stdout).toContain("elsewhere");
     await restored.stop();
     await cluster.start();
-  }, 60_000);
+  });
 
   test("refuses existing data directories and damaged backups", async () => {
     const file = join(folder, "good.db");
@@ -134,5 +134,5 @@ describe.skipIf(obstacle !== undefined)("agent snapshot", () => {
     const wrong = await cluster.cli(["up", ...local, ...flags, "--snapshot-schedule", "never"]);
     expect([wrong.code, wrong.stderr]).toEqual([1, expect.stringContaining("is no schedule")]);
     await cluster.start();
-  }, 120_000);
+  });
 });

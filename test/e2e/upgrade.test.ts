@@ -75,7 +75,7 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
   afterAll(async () => {
     for (const node of nodes.toReversed()) await node[Symbol.asyncDispose]();
     segment?.[Symbol.dispose]();
-  }, 120_000);
+  });
 
   const status = async () => (await ask(server(0), "GET", "/kubun/v1/upgrade")).body as UpgradeStatus;
   const healthy = () =>

@@ -18,11 +18,11 @@ describe.skipIf(obstacle !== undefined)("workload", () => {
     await Promise.all([buildSelf(cluster), importBusybox(cluster)]);
     await cluster.must(["apply", "-f", "examples/web.yaml"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await cluster?.[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   const podNames = async () =>
     (await cluster.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}"]))
@@ -80,7 +80,7 @@ describe.skipIf(obstacle !== undefined)("workload", () => {
     expect(log).toContain("namespace=default");
     expect(log.match(/"message":"hello from kubun"/g)).toHaveLength(2);
     await cluster.must(["delete", "pod", "probe"]);
-  }, 60_000);
+  });
 
   test("a pod with users of its own has its volumes, its token, and a group for them", async () => {
     const script = `set -e; id -u; cat /config/greeting /proc/self/uid_map; test -s $ACCOUNT/token
@@ -108,7 +108,7 @@ describe.skipIf(obstacle !== undefined)("workload", () => {
     const log = await cluster.must(["logs", "own-users"]);
     expect(log).toMatch(/^0\nhello +0 +1[89]\d{8} +65536\n0:2000\n\{.*hello from kubun/);
     await cluster.must(["delete", "pod/own-users", "configmap/greeting"]);
-  }, 60_000);
+  });
 
   test("a container killed with SIGKILL is replaced in place", async () => {
     const [name = ""] = await podNames();
@@ -124,13 +124,13 @@ describe.skipIf(obstacle !== undefined)("workload", () => {
       return (await cluster.must(["get", "pod", name, "-o", path])) === "1/true/137";
     });
     expect(await podNames()).toContain(name);
-  }, 60_000);
+  });
 
   test("after scaling to five, five pods answer", async () => {
     await cluster.must(["scale", "deployment/web", "--replicas=5"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
     expect(await answering(url, 5)).toEqual(await podNames());
-  }, 90_000);
+  });
 
   test("a roll-out and a roll-back lose no request", async () => {
     const answers = await whileRequesting(async () => {
@@ -143,13 +143,13 @@ describe.skipIf(obstacle !== undefined)("workload", () => {
     expect(answers.versions.has("1") && answers.versions.has("2")).toBe(true);
     expect(answers.count).toBeGreaterThan(100);
     expect(await cluster.must(["rollout", "history", "deployment/web"])).toContain("3");
-  }, 180_000);
+  });
 
   test("deleting everything ends every container", async () => {
     await cluster.must(["delete", "-f", "examples/web.yaml", "--timeout=60s"]);
     await eventually("no pod is left", async () => (await cluster.must(["get", "pods", "-o", "name"])) === "");
     await expect(request(url)).rejects.toThrow();
-  }, 90_000);
+  });
 
   async function whileRequesting(work: () => Promise<void>) {
     let running = true;

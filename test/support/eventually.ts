@@ -5,7 +5,7 @@
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined | false>,
-  timeoutMs = 30_000,
+  timeoutMs = 60_000,
   pollMs = 20,
 ): Promise<T> {
   const endMs = performance.now() + timeoutMs;

@@ -25,10 +25,10 @@ describe.skipIf(obstacle !== undefined)("a careless administrator of one server"
     const token = (await first.cli(["token", "create", "--uses", "2"])).stdout.trim();
     await second.join("127.0.0.1", token);
     await third.join("127.0.0.1", token);
-  }, 240_000);
+  });
   afterAll(async () => {
     for (const each of [third, second, first]) await each[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   /** All servers accept the tokens of the second one, which it signs with a key of the cluster. */
   async function expectOneCluster(): Promise<void> {
@@ -44,7 +44,7 @@ describe.skipIf(obstacle !== undefined)("a careless administrator of one server"
       await eventually("they are there again", async () => readFileSync(pki("ca.key"), "utf8") === before, 120_000);
     });
     await expectOneCluster();
-  }, 180_000);
+  });
 
   test.each([
     ["deletes the key of an authority", () => rmSync(pki("ca.key")), "lacks ca.key"],

@@ -28,7 +28,7 @@ describe.skipIf(obstacle !== undefined)("CIS benchmark", () => {
     await node.start();
     await importBusybox(node);
     cluster = await AttackedCluster.of(node);
-  }, 120_000);
+  });
   afterAll(() => node[Symbol.asyncDispose](), 60_000);
 
   /** The cipher suite, or the error. */

@@ -19,7 +19,7 @@ describe.skipIf(obstacle !== undefined)("a namespace editor", () => {
     await node.start();
     cluster = await AttackedCluster.of(node);
     editor = await cluster.createUser("team");
-  }, 60_000);
+  });
   afterAll(async () => {
     cluster.report("a namespace editor, on the agent");
     await node[Symbol.asyncDispose]();

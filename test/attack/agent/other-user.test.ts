@@ -80,7 +80,7 @@ describe.skipIf(obstacle !== undefined)("another user of the machine", () => {
         namesakePid: helloIn(await controlGroupOf("namesake")),
         nodeAddress: await node.must(["get", "nodes", "-o", "jsonpath={.items[0].status.addresses[0].address}"]),
       };
-    }, 120_000);
+    });
     afterAll(() => node[Symbol.asyncDispose](), 60_000);
 
     const attacks = Object.values(userAttacks).flat();

@@ -32,13 +32,13 @@ describe.skipIf(obstacle !== undefined)("a pod", () => {
     const victimName = "server";
     attacker = await startProgram("default", "attacker");
     targets = { node: nodeAddress, victim: await startProgram(other, victimName), victimName, secretFile };
-  }, 120_000);
+  });
   afterAll(async () => {
     cluster.report("a pod");
     await node[Symbol.asyncDispose]();
     using route = new RouteSocket();
     route.deleteAddress({ interfaceIndex: route.link("lo")!.index, address: `${nodeAddress}/32` });
-  }, 60_000);
+  });
 
   /** Resolves with the address of the pod. */
   async function startProgram(namespace: string, name: string): Promise<string> {

@@ -32,7 +32,7 @@ describe.skipIf(obstacle !== undefined)("a stolen node", () => {
     cluster = await AttackedCluster.of(server);
     token = await newToken("worker");
     stolen = await joinAs(cluster, token, "stolen");
-  }, 60_000);
+  });
   afterAll(async () => {
     cluster.report("a stolen node, on the agent");
     await server[Symbol.asyncDispose]();
@@ -126,7 +126,7 @@ describe.skipIf(obstacle !== undefined)("a stolen node", () => {
     const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalText("removed")) });
     await cluster.refuses(401, () => cluster.fetch(clusterPaths.certificates, { method: "POST", body }));
     expect((await kubelet("/pods", { cert: node.files["pki/kubelet.crt"]!, key: node.key })).status).toBe(403);
-  }, 60_000);
+  });
 
   test("has nothing left when its Node is deleted, nor have the tokens of its pods", async () => {
     const node = await joinAs(cluster, token, "deleted");
@@ -148,7 +148,7 @@ describe.skipIf(obstacle !== undefined)("a stolen node", () => {
     await server.must(["delete", "node", "deleted"]);
     await eventually("its certificate has ended", async () => (await fetchAs(cluster, node, "/api")).status === 401);
     await eventually("the token has ended", async () => (await asPod()).status === 401);
-  }, 60_000);
+  });
 
   test("has nothing left when another machine replaces it", async () => {
     const node = await joinAs(cluster, token, "replaced");

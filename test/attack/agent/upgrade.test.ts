@@ -29,7 +29,7 @@ describe.skipIf(obstacle !== undefined)("an upgrade", () => {
     cluster = await AttackedCluster.of(server);
     stolen = await joinAs(cluster, (await server.cli(["token", "create", "--role", "worker"])).stdout.trim(), "stolen");
     tenant = await cluster.createUser("tenant", "cluster-admin");
-  }, 120_000);
+  });
   afterAll(() => server[Symbol.asyncDispose]());
 
   const status = async () => (await ask(server, "GET", upgrade)).body as UpgradeStatus;

@@ -34,7 +34,7 @@ describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => 
     await second.join("127.0.0.1", await newToken());
     token = await newToken("--role", "worker");
     stranger = await joinAs(cluster, token, "joined");
-  }, 60_000);
+  });
   afterAll(async () => {
     cluster.report("the holder of a worker's token");
     for (const each of [first, second]) await each[Symbol.asyncDispose]();
@@ -129,7 +129,7 @@ describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => 
       JSON.parse(before).map(({ role }: { role: string }) => role),
     );
     await second.join();
-  }, 60_000);
+  });
 
   test("gets no keys of authorities, also when a server of the same name joins later", async () => {
     const early = await joinAs(cluster, token, "n3");
@@ -138,7 +138,7 @@ describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => 
     await third.join("127.0.0.1", await newToken());
     await cluster.refuses(401, () => fetchAs(cluster, early, clusterPaths.promotion, { method: "POST" }));
     await third.cli(["leave", "--yes", "--data-dir", third.dataDirectory]);
-  }, 60_000);
+  });
 
   test.each(["10.43.0.1", "127.0.0.1"])("gets no certificate for the API server's address %s", async (address) => {
     const name = `thief-${address.replaceAll(".", "-")}`;
@@ -163,7 +163,7 @@ describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => 
     await worker.join();
     expect(Date.parse(new X509Certificate(read(worker, "kubelet.crt")).validTo)).toBeGreaterThan(Date.now());
     await eventually("it is ready", async () => (await first.must(["get", "node", "n5"])).includes(" Ready"));
-  }, 60_000);
+  });
 
   // Last, because wrong tokens of others get the same answer for ten seconds.
   test("cannot guess tokens, while the owners of valid ones join", async () => {

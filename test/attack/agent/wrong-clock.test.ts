@@ -48,7 +48,7 @@ describe.skipIf(!canRun).each([
     expect((await cluster.cli(["certs", "show", "--within", "300d", "--data-dir", cluster.dataDirectory])).code).toBe(
       0,
     );
-  }, 240_000);
+  });
 });
 
 describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
@@ -105,7 +105,7 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
       },
       soonMs,
     );
-  }, 180_000);
+  });
 
   test("keeps Events, whose hour is not over", async () => {
     expect(await cluster.must(["get", "events", "--field-selector", "involvedObject.name=bare"])).toContain("Started");
@@ -118,11 +118,11 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
       async () => (await namesOfJobs()).some((name) => !known.includes(name)),
       soonMs,
     );
-  }, 200_000);
+  });
 
   test("does not keep finished Jobs for 400 days", async () => {
     await eventually("it is deleted", async () => !(await namesOfJobs()).includes("job.batch/brief"), soonMs);
-  }, 180_000);
+  });
 
   test("does not prolong join tokens", async () => {
     const { body } = joinRequest(joinToken, { node: { name: "late" } });
@@ -132,12 +132,12 @@ describe.skipIf(!canRun)("a clock that jumps 400 days ahead and back", () => {
 
   test("does not delay the end of pods", async () => {
     await cluster.must(["delete", "pod", "bare", "--grace-period=2", "--timeout=60s"]);
-  }, 90_000);
+  });
 
   test("does not stop rollouts", async () => {
     await cluster.must(["rollout", "restart", "deployment/web"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=90s"], { timeoutMs: 120_000 });
-  }, 150_000);
+  });
 });
 
 describe.skipIf(!canRun)("a worker whose clock is wrong", () => {
@@ -151,16 +151,16 @@ describe.skipIf(!canRun)("a worker whose clock is wrong", () => {
     await server.start();
     token = (await server.cli(["token", "create", "--role", "worker"])).stdout.trim();
     cluster = await AttackedCluster.of(server);
-  }, 90_000);
+  });
   afterAll(async () => {
     for (const each of [worker, server]) await each[Symbol.asyncDispose]();
-  }, 60_000);
+  });
 
   test("cannot join, and is told the reason", async () => {
     await cluster.besides(async () => {
       await expect(worker.join("127.0.0.1", token)).rejects.toThrow("the clocks differ by 172");
     });
-  }, 60_000);
+  });
 
   test.each([
     ["400 days ahead", 400],

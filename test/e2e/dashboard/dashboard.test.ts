@@ -33,7 +33,7 @@ describe.skipIf(!chromium)("the dashboard", () => {
     admin = await visit(browser, command.link);
     page = admin.page;
     person = new Person(page, cluster);
-  }, 180_000);
+  });
 
   afterEach(() => expect(admin.faults.splice(0)).toEqual([]));
 
@@ -41,7 +41,7 @@ describe.skipIf(!chromium)("the dashboard", () => {
     await browser?.close();
     await command?.[Symbol.asyncDispose]();
     await cluster?.[Symbol.asyncDispose]();
-  }, 120_000);
+  });
 
   /** Each page, and a text that it shows when it is complete. */
   const pages: Readonly<Record<string, string | RegExp>> = {
@@ -283,5 +283,5 @@ describe.skipIf(!chromium)("the dashboard", () => {
     await cluster.start();
     await cluster.must(["run", "-n", "shop", "afterwards", "--image=none"]);
     await person.sees("afterwards");
-  }, 120_000);
+  });
 });
