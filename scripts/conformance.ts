@@ -1,17 +1,19 @@
-/** Upstream's conformance suite against a cluster of dist/agent (docs/conformance.md):   npm run conformance -- --help */
+/** Upstream's test suites against a cluster of dist/agent (docs/conformance.md):   npm run conformance -- --help */
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import type { IpFamily } from "../src/lib/base/index.ts";
 import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
-import { ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
-import { parseJunit, summarize } from "./conformance/report.ts";
-import { type SelectionOptions, selectSpecs } from "./conformance/selections.ts";
-import { runSuite, type SuiteOptions } from "./conformance/suite.ts";
+import { commonPrograms, ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
+import { summarize } from "./conformance/report.ts";
+import type { SelectionOptions } from "./conformance/selections.ts";
+import * as suites from "./conformance/suites/list.ts";
+import { logPath, type Outcome } from "./conformance/suites/suite.ts";
 
 interface Options extends SelectionOptions {
+  readonly suite: keyof typeof suites;
   readonly nodes: number;
   readonly procs: number;
   readonly ipFamilies: string;
@@ -34,6 +36,15 @@ const inNamespaces = [
 const program = new Command("npm run conformance --")
   .description(`Runs the end-to-end specs of Kubernetes ${suiteVersion} against a new cluster of dist/agent.`)
   .argument("[agent flags...]", "after another --: flags for every agent")
+  .addOption(
+    new Option(
+      "--suite <name>",
+      "another suite; --focus and --skip then take names of tests (gateway) or tags (cyclonus)",
+    )
+      .choices(Object.keys(suites))
+      .default("kubernetes")
+      .conflicts(["quick", "beyond", "labels", "failed"]),
+  )
   .addOption(new Option("--quick", "a part of conformance that covers every area in ten minutes").conflicts("beyond"))
   .option("--beyond", "the specs outside of conformance that need no cloud and no optional feature")
   .option("--focus <regexp>", "the specs to run, also beyond conformance (default: \\[Conformance\\])")
@@ -59,9 +70,10 @@ const program = new Command("npm run conformance --")
   .addOption(new Option("--step <name>").hideHelp())
   .parse();
 const options = program.opts<Options>();
+const suite = suites[options.suite];
 
 if (options.step === "prepare") {
-  await ensurePrograms();
+  await ensurePrograms([...commonPrograms, ...suite.programs]);
   await ensureLayers();
 } else {
   process.exit(options.step === "run" ? await runInNamespaces() : await prepareAndRun());
@@ -93,7 +105,7 @@ async function runInNamespaces(): Promise<number> {
   const stop = new AbortController();
   const stopped = once(stop.signal, "abort");
   void Bun.stdin.text().then(() => stop.abort());
-  const selection = selectSpecs(options);
+  const runSuite = suite.select(options);
   const results = resolve(options.results);
   mkdirSync(results, { recursive: true });
   for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log}").scanSync(results)) rmSync(join(results, file));
@@ -102,27 +114,18 @@ async function runInNamespaces(): Promise<number> {
   const families = options.ipFamilies.split(",") as IpFamily[];
   await using cluster = await startCluster({ nodes: options.nodes, families, agentFlags: program.args, results });
   console.log("the cluster is ready");
-  const hasPassed =
-    !options.specs || (!stop.signal.aborted && (await test(cluster, { ...selection, results, signal: stop.signal })));
+  const run = { ...options, kubeconfig: cluster.kubeconfig, results, signal: stop.signal };
+  const hasPassed = !options.specs || (!stop.signal.aborted && report(await runSuite(run), cluster, results));
   if (options.keep) await stopped;
   return hasPassed ? 0 : 1;
 }
 
-/** Prints the summary. Resolves with true if specs ran, all have passed, and all agents still run. */
-async function test(cluster: Cluster, suite: Omit<SuiteOptions, "procs" | "nodes" | "kubeconfig">): Promise<boolean> {
-  const { results } = suite;
-  const isSuccess = await runSuite({
-    ...suite,
-    procs: options.procs,
-    nodes: options.nodes,
-    kubeconfig: cluster.kubeconfig,
-  });
-  const junit = join(results, "junit_01.xml");
-  const specs = existsSync(junit) ? parseJunit(readFileSync(junit, "utf8")) : [];
-  console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${join(results, "e2e.log")}.`);
+/** Prints the summary. Returns true if specs ran, all have passed, and all agents still run. */
+function report({ isSuccess, specs }: Outcome, cluster: Cluster, results: string): boolean {
+  console.log(specs.length > 0 ? summarize(specs) : `No spec ran. See ${logPath(results)}.`);
   const crashed = cluster.crashed();
   for (const name of crashed) console.log(`The agent of ${name} has ended. See ${join(results, `${name}.log`)}.`);
-  return isSuccess && specs.length > 0 && crashed.length === 0;
+  return isSuccess && specs.length > 0 && specs.every(({ hasPassed }) => hasPassed) && crashed.length === 0;
 }
 
 function count(text: string): number {

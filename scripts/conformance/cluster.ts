@@ -7,7 +7,7 @@ import { Agent, gatewayAddress, Segment, startAll } from "../../src/lab/chaos/in
 import { createSystemWorld } from "../../src/lib/base/edge.ts";
 import { mustRun, run } from "../run.ts";
 import { startNameServer } from "./name-server.ts";
-import { registryName, startRegistry } from "./registry.ts";
+import { registryNames, startRegistry } from "./registry.ts";
 
 export interface ClusterOptions {
   readonly nodes: number;
@@ -37,7 +37,7 @@ export async function startCluster({ nodes, families, agentFlags, results }: Clu
   const clusterFlags = ["--pod-cidr", families.map((family) => podCidrs[family]).join()];
   const authorityFile = join(folder, "registry-ca.crt");
   stack.use(await startRegistry({ address: gatewayAddress, authorityFile }));
-  stack.use(await startNameServer(gatewayAddress, new Map([[registryName, gatewayAddress]])));
+  stack.use(await startNameServer(gatewayAddress, new Map(registryNames.map((name) => [name, gatewayAddress]))));
   await prepareMounts(folder);
 
   // With a copy, `dist/agent` can be built again during the run.

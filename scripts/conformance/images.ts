@@ -1,4 +1,4 @@
-/** What stands in for the images of `registry.k8s.io`. Upstream's Dockerfiles in `test/images` say what each must hold. */
+/** What stands in for the images of `registry.k8s.io` and `gcr.io`. Upstream's Dockerfiles in `test/images` say what each must hold. */
 import type { LayerName } from "./layers.ts";
 
 export interface Image {
@@ -32,6 +32,13 @@ export const images: Readonly<Record<string, Image>> = {
     layers: ["busybox", "sample-apiserver"],
     config: { Entrypoint: ["/sample-apiserver"] },
   },
+  // The suite of the Gateway API waits until this pod runs. Only tests of UDPRoutes would send it questions.
+  "coredns/coredns": { layers: ["pause"], config: { Entrypoint: ["/pause"] } },
+  "cyclonus/e2e-test-images/agnhost": { layers: ["debian", "agnhost", "cyclonus-worker"], config: {} },
   etcd: { layers: ["debian", "etcd"], config: { Cmd: ["etcd"] } },
+  "k8s-staging-gateway-api/echo-basic": {
+    layers: ["echo-basic"],
+    config: { Entrypoint: ["/echo-basic"], User: "65532:65532" },
+  },
   pause: { layers: ["pause"], config: { Entrypoint: ["/pause"], User: "65535:65535" } },
 };

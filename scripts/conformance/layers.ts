@@ -65,6 +65,8 @@ const layers = {
     root.addProgram("consume-cpu", "consume-cpu/consume-cpu");
     root.copy(join(await debian("stress"), "usr/bin/stress"), "usr/bin/stress");
   },
+  "echo-basic": (root) => root.addProgram("echo-basic", "echo-basic"),
+  "cyclonus-worker": (root) => root.addProgram("cyclonus-worker", "worker"),
   pause: (root) => root.addProgram("pause", "pause"),
   "sample-apiserver": (root) => root.addProgram("sample-apiserver", "sample-apiserver"),
   etcd: async (root) => root.copy(join(await debian("etcd"), "usr/bin/etcd"), "usr/local/bin/etcd"),

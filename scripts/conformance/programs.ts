@@ -1,4 +1,4 @@
-/** Upstream's test program and the programs of its images, built from their Go modules into .cache/tools. */
+/** The test programs and the programs of their images, built from their Go modules into .cache/tools. */
 import { existsSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { findGo } from "../go-programs.ts";
@@ -13,18 +13,31 @@ export const suiteCache = resolve(import.meta.dir, "..", "..", ".cache", "tools"
 /** A link to the source of `k8s.io/kubernetes`, which has the data files of some images. */
 export const upstreamSource = join(suiteCache, "source");
 
+/** The modules of the other suites. They are built with the libraries of `suiteVersion`, which saves most of the time. */
+const otherModules = ["sigs.k8s.io/gateway-api@v1.4.1", "github.com/mattfenwick/cyclonus@v0.5.6"];
+
 /** The arguments of `go` that build each program. */
-const suitePrograms = {
+const suiteRecipes = {
   "e2e.test": ["test", "-c", "-vet=off", "k8s.io/kubernetes/test/e2e"],
   ginkgo: ["build", "github.com/onsi/ginkgo/v2/ginkgo"],
+  "gateway.test": ["test", "-c", "-vet=off", "sigs.k8s.io/gateway-api/conformance"],
+  "cyclonus-batches": ["build", join(import.meta.dir, "cyclonus.go")],
+} as const;
+
+const commonRecipes = {
   kubectl: ["build", "k8s.io/kubernetes/cmd/kubectl"],
   agnhost: ["build", "k8s.io/kubernetes/test/images/agnhost"],
   nnp: ["build", "k8s.io/kubernetes/test/images/nonewprivs"],
   consumer: ["build", "k8s.io/kubernetes/test/images/resource-consumer"],
   "consume-cpu": ["build", "k8s.io/kubernetes/test/images/resource-consumer/consume-cpu"],
   "sample-apiserver": ["build", "k8s.io/sample-apiserver"],
+  "echo-basic": ["build", "sigs.k8s.io/gateway-api/conformance/echo-basic"],
+  "cyclonus-worker": ["build", join(import.meta.dir, "cyclonus-worker.go")],
   pause: ["build", join(import.meta.dir, "pause.go")],
 } as const;
+
+/** What every suite needs: kubectl and the programs of the images. */
+export const commonPrograms = Object.keys(commonRecipes) as readonly Program[];
 
 /** A whole cluster of upstream, for `bench/upstream.ts`. */
 export const clusterPrograms = [
@@ -37,10 +50,11 @@ export const clusterPrograms = [
   "etcd",
 ] as const;
 
-export type Program = keyof typeof suitePrograms | (typeof clusterPrograms)[number];
+export type Program = keyof typeof suiteRecipes | keyof typeof commonRecipes | (typeof clusterPrograms)[number];
 
 const recipes: Readonly<Partial<Record<Program, readonly [string, ...string[]]>>> = {
-  ...suitePrograms,
+  ...suiteRecipes,
+  ...commonRecipes,
   // Debian's etcd is too old for the flags that kubeadm writes.
   etcd: ["build", "go.etcd.io/etcd/server/v3"],
 };
@@ -54,16 +68,18 @@ const goEnvironment = {
 /** Where the program is after `ensurePrograms`. */
 export const programPath = (program: Program): string => join(suiteCache, "bin", program);
 
-/** Builds the programs that are not in the cache, by default those of the suite. Rejects with the output of `go`. */
-export async function ensurePrograms(
-  wanted: readonly Program[] = Object.keys(suitePrograms) as Program[],
-): Promise<void> {
+/** Builds the programs that are not in the cache. Rejects with the output of `go`. */
+export async function ensurePrograms(wanted: readonly Program[]): Promise<void> {
   const missing = wanted.filter((program) => !existsSync(programPath(program)));
   if (missing.length === 0) return;
   const go = await findGo();
   const module = await ensureModule(go);
+  await mustRun([go, "mod", "edit", ...otherModules.map((each) => `-require=${each}`)], {
+    cwd: module,
+    env: goEnvironment,
+  });
   for (const program of missing) {
-    console.log(`building ${program} ${suiteVersion}`);
+    console.log(`building ${program}`);
     const [verb, ...words] = recipes[program] ?? ["build", `k8s.io/kubernetes/cmd/${program}`];
     const unfinished = `${programPath(program)}.part`;
     await mustRun([go, verb, "-o", unfinished, `-ldflags=${linkerFlags()}`, ...words], {

@@ -1,10 +1,10 @@
-/** A registry that only serves pulls (OCI distribution specification), under the name that the suite's images have. */
+/** A registry that only serves pulls (OCI distribution specification), under the names that the suites' images have. */
 import { writeFileSync } from "node:fs";
 import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
 import { type Image, images } from "./images.ts";
 import { cachedLayers, digestOf } from "./layers.ts";
 
-export const registryName = "registry.k8s.io";
+export const registryNames = ["registry.k8s.io", "gcr.io"];
 
 const manifestType = "application/vnd.oci.image.manifest.v1+json";
 
@@ -12,7 +12,7 @@ const manifestType = "application/vnd.oci.image.manifest.v1+json";
 export async function startRegistry(options: { address: string; authorityFile: string }): Promise<Disposable> {
   const validity = { nowMs: Date.now(), validDays: 30 };
   const authority = await createAuthority({ commonName: "conformance", ...validity });
-  const names = { commonName: registryName, dnsNames: [registryName] };
+  const names = { commonName: "registry", dnsNames: registryNames };
   const { certificate, key } = await issueCertificate(authority, { ...names, usages: ["server"], ...validity });
   writeFileSync(options.authorityFile, authority.certificate);
   const content = new Content();

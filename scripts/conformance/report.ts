@@ -3,8 +3,9 @@
 export interface SpecResult {
   /** The full text, as `--focus` matches it. */
   readonly name: string;
+  /** Its row in the summary. */
+  readonly area: string;
   readonly hasPassed: boolean;
-  readonly seconds: number;
   /** Of a failure. */
   readonly message: string;
 }
@@ -20,7 +21,8 @@ export function parseJunit(xml: string): readonly SpecResult[] {
       const hasPassed = status === "passed";
       if (status === "skipped" || status === "pending" || (hasPassed && !name.startsWith("[It] "))) return [];
       const message = unescapeXml(/<(?:failure|error)\b[^>]*>([^<]*)/.exec(element)?.[1] ?? "");
-      return [{ name: name.replace("[It] ", ""), hasPassed, seconds: Number(attribute("time")), message }];
+      const area = /\[(sig-[\w-]+)\]/.exec(name)?.[1] ?? "suite";
+      return [{ name: name.replace("[It] ", ""), area, hasPassed, message }];
     });
 }
 
@@ -38,7 +40,7 @@ export function summarize(specs: readonly SpecResult[]): string {
   const failures = specs
     .filter(({ hasPassed }) => !hasPassed)
     .map(({ name, message }) => `FAILED ${name}\n  ${message.replace(/\s+/g, " ").slice(0, messageLengthMax)}\n`);
-  const areas = Map.groupBy(specs, ({ name }) => /\[(sig-[\w-]+)\]/.exec(name)?.[1] ?? "suite");
+  const areas = Map.groupBy(specs, ({ area }) => area);
   const rows = [...areas].toSorted(([a], [b]) => a.localeCompare(b)).map(([area, own]) => row(area, own));
   return [...failures, line("AREA", "PASSED", "FAILED"), ...rows, row("all", specs)].join("\n");
 }

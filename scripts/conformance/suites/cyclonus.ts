@@ -1,0 +1,22 @@
+/** cyclonus generates NetworkPolicies, and compares the connections among nine pods with what its own model expects. */
+import { readFileSync } from "node:fs";
+import type { SpecResult } from "../report.ts";
+import { logPath, runProgram, type Suite } from "./suite.ts";
+
+export const cyclonus: Suite = {
+  programs: ["cyclonus-batches"],
+  select:
+    ({ focus = "", skip = "" }) =>
+    async (run) => {
+      const isSuccess = await runProgram("cyclonus-batches", [`--include=${focus}`, `--exclude=${skip}`], run);
+      return { isSuccess, specs: parseCyclonusLog(readFileSync(logPath(run.results), "utf8")) };
+    },
+};
+
+/** The cases that have ended. The message of a failure has the counts of the steps that went wrong. */
+export function parseCyclonusLog(log: string): readonly SpecResult[] {
+  return [...log.matchAll(/^evaluating test case:([^]*?)^--- (PASS|FAIL): (.*)$/gm)].map(([, steps, verdict, name]) => {
+    const message = [...steps!.matchAll(/^Discrepancy found:(.*)$/gm)].map(([, counts]) => counts).join("; ");
+    return { name: name!, area: "NetworkPolicy", hasPassed: verdict === "PASS", message };
+  });
+}

@@ -1,0 +1,48 @@
+/** The conformance suite of the Gateway API. It reads from the status of the GatewayClass which features to test. */
+import { readFileSync } from "node:fs";
+import { gatewayAddress } from "../../../src/lab/chaos/index.ts";
+import { mustRun } from "../../run.ts";
+import { programPath } from "../programs.ts";
+import type { SpecResult } from "../report.ts";
+import { logPath, runProgram, type Suite } from "./suite.ts";
+
+/** The suite's Gateways have the same ports and no host names, so each one needs an address of its own, on the nodes' segment. */
+const pool = {
+  apiVersion: "kubun.dev/v1alpha1",
+  kind: "AddressPool",
+  metadata: { name: "gateways" },
+  spec: { addresses: [gatewayAddress.replace(/\d+$/, "128/26")] },
+};
+
+export const gateway: Suite = {
+  programs: ["gateway.test"],
+  select:
+    ({ focus = ".", skip }) =>
+    async (run) => {
+      const kubectl = [programPath("kubectl"), "--kubeconfig", run.kubeconfig];
+      await mustRun([...kubectl, "create", "-f", "-"], { stdin: JSON.stringify(pool) });
+      await mustRun([...kubectl, "wait", "--for=create", "--for=condition=Accepted", "gatewayclass/kubun"]);
+      const flags = [
+        ...["-gateway-class=kubun", "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC"],
+        ...["-test.v", `-test.run=TestConformance/(${focus})`],
+        ...(skip === undefined ? [] : [`-test.skip=TestConformance/(${skip})`]),
+      ];
+      const isSuccess = await runProgram("gateway.test", flags, run);
+      return { isSuccess, specs: parseGatewayLog(readFileSync(logPath(run.results), "utf8")) };
+    },
+};
+
+/** The tests that ran, from the output of `go test -v`. The message of a failure names the cases that failed. */
+export function parseGatewayLog(log: string): readonly SpecResult[] {
+  const lines = [...log.matchAll(/^ +--- (PASS|FAIL): TestConformance\/([^/ ]+)(?:\/(\S+))? \(/gm)];
+  return [...Map.groupBy(lines, ([, , name]) => name!)].map(([name, own]) => {
+    const failures = own.filter(([, status]) => status === "FAIL");
+    const message = failures.flatMap(([, , , part]) => part ?? []).join(", ");
+    return {
+      name,
+      area: /^(HTTP|GRPC|Gateway)/.exec(name)?.[0] ?? "other",
+      hasPassed: failures.length === 0,
+      message,
+    };
+  });
+}

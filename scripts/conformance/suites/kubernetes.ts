@@ -1,0 +1,33 @@
+/** The end-to-end specs of Kubernetes. Those marked `[Serial]` run alone, after the others. */
+import { existsSync, readFileSync } from "node:fs";
+import { programPath } from "../programs.ts";
+import { parseJunit } from "../report.ts";
+import { type Selection, selectSpecs } from "../selections.ts";
+import { junitPath, type Outcome, type Run, runProgram, type Suite } from "./suite.ts";
+
+export const kubernetes: Suite = {
+  programs: ["e2e.test", "ginkgo"],
+  select(options) {
+    const selection = selectSpecs(options);
+    return (run) => runSpecs(selection, run);
+  },
+};
+
+async function runSpecs({ focus, skip, labels }: Selection, run: Run): Promise<Outcome> {
+  const ginkgoFlags = [
+    ...[`--procs=${run.procs}`, "--timeout=24h", "--no-color", "-v", "--silence-skips"],
+    ...focus.map((pattern) => `--focus=${pattern}`),
+    ...skip.map((pattern) => `--skip=${pattern}`),
+    `--label-filter=${labels.map((query) => `(${query})`).join(" && ")}`,
+  ];
+  const suiteFlags = [
+    `--kubeconfig=${run.kubeconfig}`,
+    `--report-dir=${run.results}`,
+    // Without it, specs that need two nodes are skipped.
+    `--num-nodes=${run.nodes}`,
+    "--disable-log-dump",
+  ];
+  const isSuccess = await runProgram("ginkgo", [...ginkgoFlags, programPath("e2e.test"), "--", ...suiteFlags], run);
+  const junit = junitPath(run.results);
+  return { isSuccess, specs: existsSync(junit) ? parseJunit(readFileSync(junit, "utf8")) : [] };
+}
