@@ -39,6 +39,9 @@ test.each([
   ["1023Ki", "1023Ki"],
   ["512Ki", "512Ki"],
   ["0.5Ki", "512"],
+  ["1.1Gi", "1181116006400m"],
+  ["4.8Ki", "4915200m"],
+  ["507812.5Ki", "520M"],
   ["1e3", "1e3"],
   ["1E3", "1e3"],
   ["1000e-3", "1"],
@@ -114,9 +117,7 @@ describe("properties", () => {
       fc.property(sample, (each) => {
         const text = canonicalQuantity(textOf(each));
         const quantity = parseQuantity(textOf(each));
-        const binaryFraction = quantity.format === "BinarySI" && quantity.nanos % 1_000_000_000n !== 0n;
-        // Only large binary quantities with a fraction of a byte are rounded when formatted.
-        if (!binaryFraction) expect(parseQuantity(text).nanos).toBe(quantity.nanos);
+        expect(parseQuantity(text).nanos).toBe(quantity.nanos);
         expect(canonicalQuantity(text)).toBe(text);
         expect(text).not.toContain(".");
       }),

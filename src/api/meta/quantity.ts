@@ -21,7 +21,7 @@ export const zeroQuantity: Quantity = { nanos: 0n, format: "DecimalSI" };
 
 const nanosPerUnit = 1_000_000_000n;
 const nanosPerMilli = 1_000_000n;
-/** Larger values are reduced to this, as upstream: a quantity is an int64. */
+/** Larger values are reduced to the largest int64. Upstream does so only for binary suffixes. */
 const nanosMax = (2n ** 63n - 1n) * nanosPerUnit;
 
 /** Power of ten of each decimal suffix. */
@@ -147,8 +147,8 @@ export function roundUpToMilli(quantity: Quantity): Quantity {
 export function formatQuantity(quantity: Quantity): string {
   const { nanos, format } = quantity;
   if (nanos === 0n) return "0";
-  const small = nanos > -1024n * nanosPerUnit && nanos < 1024n * nanosPerUnit;
-  if (format === "BinarySI" && !small) return formatBinary(divideUp(nanos, nanosPerUnit));
+  // What no binary suffix fits is decimal, and keeps its value: 1.1Gi is 1181116006400m.
+  if (format === "BinarySI" && nanos % (1024n * nanosPerUnit) === 0n) return formatBinary(nanos / nanosPerUnit);
   return formatDecimal(nanos, format === "DecimalExponent");
 }
 
