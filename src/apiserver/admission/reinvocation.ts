@@ -2,8 +2,8 @@
  * Mutating admission runs at most twice. When a webhook or policy has changed the object after other plugins have seen
  * it, all plugins run a second time; of the webhooks and policies, those that have `reinvocationPolicy: IfNeeded`.
  */
-import { type KubeObject, semanticallyEqual } from "../../api/index.ts";
-import { cloneJson } from "../../lib/base/index.ts";
+import { type KubeObject } from "../../api/index.ts";
+import { cloneJson, equalJson } from "../../lib/base/index.ts";
 
 /** The state of both rounds of one request. */
 export class Reinvocation {
@@ -39,7 +39,7 @@ export class InvocationRound {
   constructor(reinvocation: Reinvocation, plugin: object, object: KubeObject | undefined) {
     this.#reinvocation = reinvocation;
     this.#record = reinvocation.recordOf(plugin);
-    if (reinvocation.isSecondRound && !semanticallyEqual(this.#record.objectAfter, object)) this.#outdate();
+    if (reinvocation.isSecondRound && !equalJson(this.#record.objectAfter, object)) this.#outdate();
   }
 
   /** A webhook or policy that was not invoked in the first round is not invoked in the second either. */

@@ -70,6 +70,14 @@ test("creation, update and deletion can be denied", async () => {
   });
 });
 
+test("a mutation that only sets an empty value is kept", async () => {
+  const adds: Answer = () => patchWith({ op: "add", path: "/spec/color", value: "" });
+  const { body } = await withHook("mutating", "empty", {}, adds, () =>
+    cluster.api.call("POST", things(group), { ...thing(group, "empty"), spec: {} }),
+  );
+  expect(body.spec).toEqual({ color: "", size: "small" });
+});
+
 test("mutated objects are pruned and get defaults", async () => {
   const value = { color: "red", unknown: true };
   const adds: Answer = () => patchWith({ op: "add", path: "/spec", value });

@@ -1,8 +1,8 @@
 /**
  * MutatingAdmissionPolicy: policies change the object one after the other. Each sees the changes of those before it.
  */
-import { assert } from "../../../lib/base/index.ts";
-import { ApiError, forbidden, kinds, type KubeObject, semanticallyEqual } from "../../../api/index.ts";
+import { assert, equalJson } from "../../../lib/base/index.ts";
+import { ApiError, forbidden, kinds, type KubeObject } from "../../../api/index.ts";
 import type {
   MutatingAdmissionPolicy,
   MutatingAdmissionPolicyBinding,
@@ -107,7 +107,7 @@ async function runPolicy(
   assert(type, `no type for ${definition.plural}/${subresource}`);
   const finish = (next: KubeObject) => void (isStoredKind(of) && definition.defaults?.(next));
   const mutated = await whenDecided(() => inTurns(context, mutate(compiled, object, { variables, type, finish })));
-  const hasChanged = !semanticallyEqual(object, mutated.object);
+  const hasChanged = !equalJson(object, mutated.object);
   const back = { from: definition, to: request.definition, subresource };
   if (hasChanged) replaceContent(request.object!, await convertObject(context, mutated.object, back));
   return { hasChanged, failures: mutated.failures };
