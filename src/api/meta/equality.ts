@@ -110,7 +110,7 @@ export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "x-kubernetes-preserve-unknown-fields",
 ]);
 
-/** Fields that are maps. An empty map equals an absent one. An empty struct (`emptyDir: {}`) does not. */
+/** Fields that are maps. An empty map equals an absent one. An empty pointer to a struct (`emptyDir: {}`) does not. */
 export const mapFields: ReadonlySet<string> = new Set([
   "allocatable",
   "allocatedResourceStatuses",
@@ -151,6 +151,43 @@ export const mapFields: ReadonlySet<string> = new Set([
   "unverifiedUserAnnotations",
   "userAnnotations",
   "volumeAttributes",
+]);
+
+/** Structs that are no pointers. A Go client writes them even if they were absent: `metadata: {}`. */
+export const plainStructFields: ReadonlySet<string> = new Set([
+  "acceptedNames",
+  "backend",
+  "conditions",
+  "current",
+  "daemonEndpoints",
+  "deprecatedSource",
+  "describedObject",
+  "devices",
+  "involvedObject",
+  "jobTemplate",
+  "kubeletEndpoint",
+  "lastState",
+  "limitResponse",
+  "loadBalancer",
+  "metadata",
+  "metric",
+  "names",
+  "nodeInfo",
+  "podAffinityTerm",
+  "pool",
+  "port",
+  "preference",
+  "priorityLevelConfiguration",
+  "regarding",
+  "roleRef",
+  "scaleTargetRef",
+  "source",
+  "spec",
+  "state",
+  "strategy",
+  "taint",
+  "target",
+  "updateStrategy",
 ]);
 
 /** Ignores the order of keys and differences that a Go client makes when it reads and writes an object. */
@@ -203,6 +240,9 @@ function isUnset(value: unknown, field: string): boolean {
   // Zero values in maps and lists are values.
   if (field === "{}" || field === "[]") return false;
   if (Array.isArray(value)) return value.length === 0;
+  if (typeof value === "object" && plainStructFields.has(field)) {
+    return Object.entries(value).every(([name, member]) => isUnset(member, name));
+  }
   if (typeof value === "object") return mapFields.has(field) && Object.keys(value).length === 0;
   return (value === false || value === 0 || value === "") && !fieldsWhereZeroCounts.has(field);
 }

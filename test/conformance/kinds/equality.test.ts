@@ -1,9 +1,14 @@
 /**
- * `equalObjects` has lists of field names where zero or empty equals a missing field. Compares them with the type data.
+ * `semanticallyEqual` has lists of field names where zero or empty equals a missing field. Compares them with the type data.
  */
 import { expect, test } from "bun:test";
 import { resources } from "../../../src/api/index.ts";
-import { fieldsWhereZeroCounts, mapFields } from "../../../src/api/meta/equality.ts";
+import {
+  fieldsWhereZeroCounts,
+  mapFields,
+  plainStructFields,
+  semanticallyEqual,
+} from "../../../src/api/meta/equality.ts";
 import { typeOf } from "../../../src/api/schema/index.ts";
 import type { Field, Type } from "../../../src/api/schema/index.ts";
 
@@ -24,11 +29,24 @@ test("false and 0 differ from a missing field only if upstream has a pointer", (
   expect(never).toEqual([]);
 });
 
-test("only for maps, empty equals missing", () => {
+test("for maps, empty equals missing", () => {
   const structs = new Set(fields.filter(({ type }) => type.kind === "struct").map((field) => field.name));
   const maps = new Set(fields.filter(({ type }) => type.kind === "map").map((field) => field.name));
   expect([...maps].filter((name) => !mapFields.has(name) && !structs.has(name))).toEqual([]);
   expect([...mapFields].filter((name) => !maps.has(name))).toEqual([]);
+});
+
+test("for structs, empty equals missing only if no struct of that name is a pointer", () => {
+  const structs = fields.filter(({ type }) => type.kind === "struct");
+  const pointers = new Set(structs.filter(({ pointer }) => pointer).map(({ name }) => name));
+  expect(plainStructFields).toEqual(new Set(structs.map(({ name }) => name).filter((name) => !pointers.has(name))));
+});
+
+test("what a Go client adds when it writes an object back is no change", () => {
+  expect(semanticallyEqual({}, { metadata: { creationTimestamp: null }, spec: { devices: {} } })).toBe(true);
+  expect(semanticallyEqual({}, { spec: { replicas: 0 } })).toBe(false);
+  expect(semanticallyEqual({}, { spec: { emptyDir: {} } })).toBe(false);
+  expect(semanticallyEqual({ counters: {} }, { counters: { spec: {} } })).toBe(false);
 });
 
 /** All fields of all served kinds. */
