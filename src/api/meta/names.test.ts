@@ -53,7 +53,7 @@ test("the error for a qualified name with two slashes explains the format", () =
 test("numbers must be in their range", () => {
   expect(names.checkPortNumber(0)).toEqual(["must be between 1 and 65535, inclusive"]);
   expect(names.checkPortNumber(65535)).toEqual([]);
-  expect(names.checkUserId(-1)).toEqual(["must be between 0 and 4294967295, inclusive"]);
+  expect(names.checkUserId(-1)).toEqual(["must be between 0 and 2147483647, inclusive"]);
 });
 
 test("lengths are measured in UTF-8", () => {

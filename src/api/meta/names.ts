@@ -180,7 +180,7 @@ export function checkRange(value: number, min: number, max: number): string[] {
 
 /** User and group ids. */
 export function checkUserId(value: number): string[] {
-  return checkRange(value, 0, 0xffffffff);
+  return checkRange(value, 0, 2 ** 31 - 1);
 }
 
 export function checkPercent(value: string): string[] {

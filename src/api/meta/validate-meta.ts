@@ -207,6 +207,16 @@ export function validateFieldManager(manager: string, path: string): FieldError[
   return errors;
 }
 
+/** Of a template for claims. The controller that makes a claim sets all other fields. */
+export function validateTemplateMeta(meta: ObjectMeta | undefined, path: string): FieldError[] {
+  const { labels, annotations, ...others } = meta ?? {};
+  return [
+    ...validateLabels(labels, `${path}.labels`),
+    ...validateAnnotations(annotations, `${path}.annotations`),
+    ...Object.keys(others).map((field) => forbiddenField(`${path}.${field}`, "cannot be set")),
+  ];
+}
+
 export function validateNonnegative(value: number, path: string): FieldError[] {
   return value < 0 ? [invalidValue(path, value, "must be greater than or equal to 0")] : [];
 }

@@ -19,7 +19,13 @@ export interface Expression {
 }
 
 /** `returns` are the allowed types of the result. Empty: any type. */
-export function compileExpression(text: string, environment: Environment, returns: readonly CelType[]): Expression {
+export function compileExpression(
+  source: string | undefined,
+  environment: Environment,
+  returns: readonly CelType[],
+): Expression {
+  // Validation compiles an object before it has refused it for a missing expression.
+  const text = source ?? "";
   const { program, text: issues } = compile(text, environment);
   if (!program) return { text, program, problem: `compilation failed: ${issues}` };
   const found = formatType(program.type);

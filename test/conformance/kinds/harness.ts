@@ -30,7 +30,6 @@ export class KindCheck {
     change(object);
     this.resource.defaults?.(object);
     this.resource.prepareForCreate?.(object, context);
-    this.resource.defaults?.(object);
     object.metadata.uid ??= "uid-1";
     object.metadata.resourceVersion ??= "1";
     return object;

@@ -58,6 +58,27 @@ describe.each(samples.map((each) => [`${each.resource.plural}.${groupVersion(eac
       expect([again.code, again.body.reason]).toEqual([409, "AlreadyExists"]);
     });
 
+    test("is the same after a Go client has written it back", async () => {
+      if (resource.custom) return;
+      const { body: stored } = await server.get(server.first);
+      // Protobuf has the empty structs and zero values of Go.
+      const body = encodeBody(stored, "application/vnd.kubernetes.protobuf");
+      const url = `https://api.test${server.pathOf(stored)}?dryRun=All`;
+      const response = await server.api.server.handle(
+        new Request(url, { method: "PUT", body, ...protobuf }),
+        server.user,
+      );
+      const { message, metadata } = (await response.json()) as Loose;
+      expect(response.ok ? metadata.generation : message).toBe(stored.metadata.generation);
+    });
+
+    test("causes no error of the server if a field is missing", async () => {
+      for (const object of withoutOneField(server.second)) {
+        const { code, body } = await server.create(object, "?dryRun=All");
+        expect(code < 500 ? undefined : [body.message, object]).toBeUndefined();
+      }
+    });
+
     test("can be created from protobuf with the same result", async () => {
       if (resource.custom) return void accepted(await server.create(server.second), 201);
       const bytes = encodeBody(server.second, "application/vnd.kubernetes.protobuf");
@@ -272,6 +293,18 @@ function accepted(answer: Answer, code = 200): Answer {
   const refusal = answer.code < 300 ? undefined : answer.body.message;
   expect([answer.code, refusal]).toEqual([code, undefined]);
   return answer;
+}
+
+function* withoutOneField(value: Loose): Generator<Loose> {
+  if (typeof value !== "object" || value === null) return;
+  if (Array.isArray(value)) {
+    for (const [index, each] of value.entries())
+      for (const less of withoutOneField(each)) yield value.with(index, less);
+    return;
+  }
+  for (const [key, each] of Object.entries(value)) {
+    for (const less of [undefined, ...withoutOneField(each)]) yield { ...value, [key]: less };
+  }
 }
 
 function labelled(object: Loose): Loose {

@@ -44,7 +44,7 @@ export const volumeSamples: readonly KindSample[] = [
       ],
       [
         "an invalid data source",
-        ({ spec }) => (spec.dataSource = { kind: "Pod" }),
+        ({ spec }) => (spec.dataSourceRef = { kind: "Pod" }),
         [
           "spec.dataSource.name: Required value",
           `spec.dataSource: Invalid value: "Pod": must be 'PersistentVolumeClaim' when referencing the default apiGroup`,

@@ -80,6 +80,8 @@ export const statefulSets = defineResource<StatefulSet>({
 });
 
 function defaultSpec(spec: StatefulSetSpec): void {
+  // Older Python clients cannot read a StatefulSet without it.
+  spec.serviceName ??= "";
   spec.podManagementPolicy ||= "OrderedReady";
   const strategy = (spec.updateStrategy ??= {});
   strategy.type ||= "RollingUpdate";

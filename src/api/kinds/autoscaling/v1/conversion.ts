@@ -112,7 +112,8 @@ function metricToV2(metric: v1.MetricSpec): v2.MetricSpec {
       metric: identifier(object.metricName, object.selector),
       target: compact({
         type: object.averageValue === undefined ? "Value" : "AverageValue",
-        value: object.targetValue,
+        // v1 requires `targetValue`, and has 0 for none.
+        value: object.averageValue !== undefined && object.targetValue === "0" ? undefined : object.targetValue,
         averageValue: object.averageValue,
       }),
     },

@@ -31,13 +31,13 @@ export const jobs = defineResource<Job>({
   hasGeneration: true,
   defaults: (job) => {
     if (job.spec) defaultSpec(job.spec);
-    const labels = job.spec?.template?.metadata?.labels;
-    if (labels && !Object.keys(job.metadata.labels ?? {}).length) job.metadata.labels = { ...labels };
+    if (job.spec?.selector) defaultLabels(job);
   },
   ...separateStatus,
   prepareForCreate: (job) => {
     job.status = {};
     if (job.spec && !job.spec.manualSelector) generateSelector(job, job.spec);
+    defaultLabels(job);
   },
   validate,
   validateCreate: (job) => [...validateGeneratedSelector(job), ...validateHostnames(job)],
@@ -68,6 +68,12 @@ function defaultSpec(spec: JobSpec): void {
   spec.podReplacementPolicy ||= spec.podFailurePolicy ? "Failed" : "TerminatingOrFailed";
   defaultPodFailurePolicy(spec);
   defaultPodTemplate(spec.template);
+}
+
+/** A Job without labels gets those of its template, with the generated ones. */
+function defaultLabels({ metadata, spec }: Job): void {
+  const labels = spec?.template?.metadata?.labels;
+  if (labels && !Object.keys(metadata.labels ?? {}).length) metadata.labels = { ...labels };
 }
 
 /** Selects pods by the uid of the Job. Labels that the user set are kept; validation reports wrong ones. */

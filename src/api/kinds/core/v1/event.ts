@@ -5,6 +5,7 @@ import { invalidEach, validateDns1123Subdomain } from "../../../meta/checks.ts";
 import { invalidValue, required } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import { formatAge } from "../../../meta/time.ts";
+import { checkPathSegment } from "../../../meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { TableColumn } from "../../resource-definition.ts";
 import type { Event } from "../../../types/core.v1.ts";
@@ -18,6 +19,8 @@ export const events = defineResource<Event>({
   namespaced: true,
   allowsCreateOnUpdate: true,
   roles: { read: "view", write: "edit" },
+  // client-go names an Event after its object, such as the ClusterRole `system:node`.
+  validateName: checkPathSegment,
   validate: validateEvent,
   selectableFields: eventFields,
   columns: eventColumns(),

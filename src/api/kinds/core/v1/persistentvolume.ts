@@ -1,8 +1,7 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateRequired } from "../../../meta/checks.ts";
 import { describeDifferences, semanticallyEqual } from "../../../meta/equality.ts";
-import { byteLength, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, notSupported, required, tooLong } from "../../../meta/status.ts";
+import { forbiddenField, notSupported, required } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import { formatTime } from "../../../meta/time.ts";
 import { validateImmutable } from "../../../meta/validate-meta.ts";
@@ -24,6 +23,7 @@ import {
   validatePositiveQuantity,
   validateVolumeMode,
 } from "./claim.ts";
+import { validateDriverName } from "./driver-name.ts";
 import { defaultSource } from "./pod/defaults.ts";
 import { validateNoBacksteps } from "./pod/paths.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
@@ -221,16 +221,6 @@ function validateCsi(source: CSIPersistentVolumeSource, path: string): FieldErro
     );
   }
   return errors;
-}
-
-const driverNameLengthMax = 63;
-
-/** Also for the CSI kinds in the storage group. */
-export function validateDriverName(name: string, path: string): FieldError[] {
-  if (name === "") return [required(path)];
-  const errors = byteLength(name) > driverNameLengthMax ? [tooLong(path, driverNameLengthMax)] : [];
-  const messages = checkDns1123Subdomain(name.toLowerCase());
-  return [...errors, ...messages.map((message) => invalidValue(path, name, message))];
 }
 
 function validateAttributesClass(spec: PersistentVolumeSpec, path: string): FieldError[] {

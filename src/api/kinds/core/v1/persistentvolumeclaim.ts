@@ -69,6 +69,10 @@ export function defaultClaim(claim: PersistentVolumeClaim): void {
 
 /** Sets the missing one of `dataSource` and `dataSourceRef`. `dataSource` cannot refer to another namespace. */
 function alignDataSources(spec: PersistentVolumeClaimSpec): void {
+  // `dataSource` alone knows two kinds, and ignores everything else, also `{}` (KEP-1495).
+  const { apiGroup = "", kind } = spec.dataSource ?? {};
+  const isKnown = ["/PersistentVolumeClaim", "snapshot.storage.k8s.io/VolumeSnapshot"].includes(`${apiGroup}/${kind}`);
+  if (!isKnown && !spec.dataSourceRef) delete spec.dataSource;
   if (spec.dataSource && !spec.dataSourceRef) spec.dataSourceRef = { ...spec.dataSource };
   else if (spec.dataSourceRef && !spec.dataSource && !spec.dataSourceRef.namespace) {
     const { namespace: _, ...source } = spec.dataSourceRef;

@@ -24,9 +24,7 @@ export const networkPolicies = defineResource<NetworkPolicy>({
   namespaced: true,
   roles: { read: "view", write: "edit" },
   hasGeneration: true,
-  defaults: ({ spec }) => {
-    if (spec) defaultSpec(spec);
-  },
+  defaults: (policy) => defaultSpec((policy.spec ??= {})),
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),
   columns: [
     nameColumn,

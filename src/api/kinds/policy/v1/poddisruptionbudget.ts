@@ -9,6 +9,7 @@ import { validateLabelSelector } from "../../../meta/labels.ts";
 import { invalidValue } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import { validateConditions } from "../../../meta/validate-conditions.ts";
+import { checkPathSegment } from "../../../meta/names.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "../../../types/policy.v1.ts";
 
@@ -23,6 +24,7 @@ export const podDisruptionBudgets = defineResource<PodDisruptionBudget>({
   allowsUnconditionalUpdate: false,
   subresources: [statusSubresource("PodDisruptionBudget")],
   hasGeneration: true,
+  validateName: checkPathSegment,
   ...separateStatus,
   prepareForCreate: initialStatus({ currentHealthy: 0, desiredHealthy: 0, disruptionsAllowed: 0, expectedPods: 0 }),
   validate: ({ spec }) => validateSpec(spec ?? {}, "spec"),

@@ -5,7 +5,7 @@ import { formatAge, formatTime } from "../../../meta/time.ts";
 import { validateConditions } from "../../../meta/validate-conditions.ts";
 import type { DeviceTaint, DeviceTaintRule, DeviceTaintSelector } from "../../../types/resource.v1.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateDriverName } from "../../core/v1/persistentvolume.ts";
+import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
 import { validateTaint } from "./device.ts";
 import { validatePoolName } from "./names.ts";

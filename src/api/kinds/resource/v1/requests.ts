@@ -15,7 +15,7 @@ import type {
   ExactDeviceRequest,
   ResourceClaimSpec,
 } from "../../../types/resource.v1.ts";
-import { validateDriverName } from "../../core/v1/persistentvolume.ts";
+import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateFullPropertyName, validateItems, validateSet } from "./names.ts";
 
 /** Limit for requests of a claim and for allocated devices. */
@@ -34,6 +34,7 @@ export function defaultClaimSpec(spec: ResourceClaimSpec | undefined): void {
     for (const request of exactly ? [exactly, ...firstAvailable] : firstAvailable) {
       request.allocationMode ||= "ExactCount";
       if (request.allocationMode === "ExactCount") request.count ||= 1;
+      for (const toleration of request.tolerations ?? []) toleration.operator ||= "Equal";
     }
   }
 }

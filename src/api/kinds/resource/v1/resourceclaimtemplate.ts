@@ -1,6 +1,5 @@
 import { ageColumn, nameColumn } from "../../columns.ts";
-import { validateLabels } from "../../../meta/labels.ts";
-import { validateAnnotations, validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateImmutable, validateTemplateMeta } from "../../../meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { ResourceClaimTemplate } from "../../../types/resource.v1.ts";
 import { defaultClaimSpec, validateClaimSpec } from "./requests.ts";
@@ -14,8 +13,7 @@ export const resourceClaimTemplates = defineResource<ResourceClaimTemplate>({
   roles: { read: "view", write: "edit" },
   defaults: ({ spec }) => defaultClaimSpec(spec?.spec),
   validateCreate: ({ spec }) => [
-    ...validateLabels(spec?.metadata?.labels, "spec.metadata.labels"),
-    ...validateAnnotations(spec?.metadata?.annotations, "spec.metadata.annotations"),
+    ...validateTemplateMeta(spec?.metadata, "spec.metadata"),
     ...validateClaimSpec(spec?.spec ?? {}, "spec.spec"),
   ],
   validateUpdate: (next, old) => validateImmutable(next.spec, old.spec, "spec"),

@@ -1,5 +1,5 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateDriverName } from "../../core/v1/persistentvolume.ts";
+import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateNodeSelector } from "../../core/v1/pod/validate-scheduling.ts";
 import { validateDns1123Label, validateDns1123Subdomain } from "../../../meta/checks.ts";
 import { invalidValue, required } from "../../../meta/status.ts";

@@ -7,7 +7,7 @@ import { duplicate, invalidValue, required } from "../../../meta/status.ts";
 import type { FieldError } from "../../../meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { CSINode, CSINodeDriver } from "../../../types/storage.v1.ts";
-import { validateDriverName } from "../../core/v1/persistentvolume.ts";
+import { validateDriverName } from "../../core/v1/driver-name.ts";
 
 const nodeIdLengthMax = 256;
 

@@ -6,7 +6,8 @@ import type { FieldError } from "../../../meta/status.ts";
 import { validateImmutable } from "../../../meta/validate-meta.ts";
 import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentStatus } from "../../../types/storage.v1.ts";
-import { defaultVolumeSpec, validateDriverName, validateVolumeSpec } from "../../core/v1/persistentvolume.ts";
+import { validateDriverName } from "../../core/v1/driver-name.ts";
+import { defaultVolumeSpec, validateVolumeSpec } from "../../core/v1/persistentvolume.ts";
 import { sizeOf } from "./parameters.ts";
 
 const metadataSizeMax = 256 * 1024;

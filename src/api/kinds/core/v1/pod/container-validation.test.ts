@@ -296,7 +296,7 @@ describe("security", () => {
     [
       "user",
       (spec) => (spec.securityContext = { runAsUser: -1 }),
-      ["spec.securityContext.runAsUser: Invalid value: -1: must be between 0 and 4294967295, inclusive"],
+      ["spec.securityContext.runAsUser: Invalid value: -1: must be between 0 and 2147483647, inclusive"],
     ],
     [
       "seccomp profile without a file",

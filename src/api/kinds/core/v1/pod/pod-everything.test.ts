@@ -170,7 +170,7 @@ const spec = (): Loose => ({
   securityContext: {
     fsGroup: 2000,
     fsGroupChangePolicy: "OnRootMismatch",
-    supplementalGroups: [0, 4294967295],
+    supplementalGroups: [0, 2147483647],
     supplementalGroupsPolicy: "Merge",
     seLinuxOptions: { level: "s0:c1,c2" },
     seLinuxChangePolicy: "Recursive",

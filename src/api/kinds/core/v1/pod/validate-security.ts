@@ -85,6 +85,12 @@ export function validateHostUsers(spec: PodSpec, path: string): FieldError[] {
   if (spec.hostNetwork) errors.push(forbiddenField(`${path}.hostNetwork`, detail));
   if (spec.hostPID) errors.push(forbiddenField(`${path}.HostPID`, detail));
   if (spec.hostIPC) errors.push(forbiddenField(`${path}.HostIPC`, detail));
+  for (const list of ["initContainers", "containers", "ephemeralContainers"] as const) {
+    for (const [index, { volumeDevices }] of (spec[list] ?? []).entries()) {
+      if (!volumeDevices?.length) continue;
+      errors.push(forbiddenField(`${path}.${list}[${index}].volumeDevices`, "when `hostUsers` is false"));
+    }
+  }
   return errors;
 }
 

@@ -11,6 +11,7 @@ import { tryParseQuantity } from "../../../../meta/quantity.ts";
 import { duplicate, forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
 import type { FieldError } from "../../../../meta/status.ts";
 import { checkDns1123Subdomain } from "../../../../meta/names.ts";
+import { validateTemplateMeta } from "../../../../meta/validate-meta.ts";
 import type { ObjectMeta } from "../../../../types/meta.v1.ts";
 import type {
   EphemeralVolumeSource,
@@ -22,6 +23,7 @@ import type {
   VolumeSource,
 } from "../../../../types/core.v1.ts";
 import { validateClaimSpec } from "../claim.ts";
+import { validateDriverName } from "../driver-name.ts";
 import { validateFileMode, validateItems, validateLocalDescendingPath, validateNoBacksteps } from "./paths.ts";
 import { validateDownwardFile, validateProjected } from "./validate-projections.ts";
 
@@ -131,8 +133,8 @@ const sources: readonly (readonly [SourceType, SourceValidator])[] = [
   ["scaleIO", requires("gateway", "system", "volumeName")],
   [
     "csi",
-    (volume, path, meta) => [
-      ...requires("driver")(volume, path, meta),
+    (volume, path) => [
+      ...validateDriverName(volume.csi?.driver ?? "", `${path}.driver`),
       ...(volume.csi?.nodePublishSecretRef
         ? validateRequired(volume.csi.nodePublishSecretRef.name, `${path}.nodePublishSecretRef.name`)
         : []),
@@ -260,7 +262,10 @@ function validateEphemeral(volume: Volume, path: string, meta: ObjectMeta | unde
 
 function validateClaimTemplate({ volumeClaimTemplate }: EphemeralVolumeSource, path: string): FieldError[] {
   if (!volumeClaimTemplate) return [required(`${path}.volumeClaimTemplate`)];
-  return validateClaimSpec(volumeClaimTemplate.spec ?? {}, `${path}.volumeClaimTemplate.spec`);
+  return [
+    ...validateTemplateMeta(volumeClaimTemplate.metadata, `${path}.volumeClaimTemplate.metadata`),
+    ...validateClaimSpec(volumeClaimTemplate.spec ?? {}, `${path}.volumeClaimTemplate.spec`),
+  ];
 }
 
 /** ResourceClaims (dynamic resource allocation), which containers refer to by name. */
