@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { resources } from "../../src/api/index.ts";
 import type { UserInfo } from "../../src/apiserver/index.ts";
-import { configMap, configMaps, pod, pods, serviceAccount } from "../integration/apiserver/fixtures.ts";
+import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "../integration/apiserver/fixtures.ts";
 import { startServer, type CallOptions, type TestServer } from "../integration/apiserver/harness.ts";
 
 const serviceAccounts = "/api/v1/namespaces/default/serviceaccounts";
@@ -174,4 +174,31 @@ test("an object with only a name is accepted or refused with a message, for ever
     }
   }
   expect(codes).toEqual(new Map());
+});
+
+describe("what a Go client could not read is not stored", () => {
+  const json = { headers: { "content-type": "application/json" } };
+
+  test.each(["9223372036854775807", "-9223372036854775808"])("the int64 %s", async (number) => {
+    await using api = await start();
+    const tolerations = `{"tolerations": [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": ${number}}]`;
+    const text = `{"metadata": {"name": "p"}, "spec": ${tolerations}, "containers": [{"name": "c", "image": "i"}]}}`;
+    const { body } = await api.call("POST", pods, text, json);
+    const stored = BigInt(JSON.stringify(body.spec.tolerations[0].tolerationSeconds));
+    expect(BigInt.asIntN(64, stored)).toBe(stored);
+  });
+
+  test.each(["9999-12-31T23:59:59-01:00", "0000-01-01T00:00:00+01:00"])("the time %s", async (time) => {
+    await using api = await start();
+    const event = { metadata: { name: "e" }, involvedObject: { namespace: "default" }, lastTimestamp: time };
+    expect((await api.call("POST", "/api/v1/namespaces/default/events", event)).code).toBe(400);
+  });
+});
+
+test("a patch can neither remove the metadata nor change the time of the creation", async () => {
+  await using api = await start();
+  const { body: created } = await api.call("POST", configMaps, configMap("c"));
+  const patch = (metadata: object | null) => api.call("PATCH", `${configMaps}/c`, { metadata }, mergePatch);
+  expect((await patch(null)).code).toBe(400);
+  expect((await patch({ creationTimestamp: "2020-01-01T00:00:00Z" })).body).toEqual(created);
 });

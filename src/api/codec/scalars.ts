@@ -20,7 +20,7 @@ export function readScalar(scalar: Scalar, value: unknown): unknown {
     case "int32":
       return isInt32(value) ? value : MISMATCH;
     case "int64":
-      return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63 ? value : MISMATCH;
+      return Number.isInteger(value) ? readInt64(value as number) : MISMATCH;
     case "float64":
       return typeof value === "number" ? value : MISMATCH;
     case "bytes":
@@ -103,6 +103,15 @@ export function describeValue(value: unknown): string {
 
 const isInt32 = (value: unknown): value is number => typeof value === "number" && (value | 0) === value;
 
+/** The largest double that is an int64. */
+const int64Max = 2 ** 63 - 1024;
+
+/** As a double, the largest int64 is 2^63. A Go client could not read that, nor any list with the object. */
+function readInt64(value: number): number | typeof MISMATCH {
+  if (Math.abs(value) <= int64Max) return value;
+  return Math.abs(value) === 2 ** 63 ? Math.sign(value) * int64Max : MISMATCH;
+}
+
 function notAString(value: unknown): never {
   throw new DecodeError(`json: cannot unmarshal ${describeValue(value)} into Go value of type string`);
 }
@@ -150,13 +159,16 @@ function readMicroTime(text: string): string | undefined {
 function parseRfc3339(text: string, layout: string): { seconds: number; fraction: string } {
   const match = RFC3339.exec(text);
   const ms = match ? Date.parse(`${text.slice(0, 19)}${match[8]}`) : Number.NaN;
-  if (Number.isNaN(ms) || !match || !isCalendarDay(match)) {
+  if (!hasFourDigitYear(ms) || !match || !isCalendarDay(match)) {
     throw new DecodeError(
       `parsing time ${JSON.stringify(text)} as ${JSON.stringify(layout)}: cannot parse ${JSON.stringify(text)} as "2006"`,
     );
   }
   return { seconds: ms / 1000, fraction: match[7] ?? "" };
 }
+
+/** In UTC. RFC 3339 cannot express other years. */
+const hasFourDigitYear = (ms: number): boolean => ms >= -62_167_219_200_000 && ms < 253_402_300_800_000;
 
 /** JavaScript's Date rolls 30 February over; Go refuses it. */
 function isCalendarDay([, year, month, day]: RegExpExecArray): boolean {

@@ -99,6 +99,14 @@ describe("values", () => {
       "yesterday",
       ['spec: Invalid value: "yesterday": spec in body must be of type date-time: "yesterday"', unchecked],
     ],
+    ["more than 32 bits", { type: "integer", format: "int32" }, 2 ** 31, [expect.stringContaining("of type int32")]],
+    ["more than 64 bits", { type: "integer" }, 2 ** 63, [expect.stringContaining("must be between")]],
+    [
+      "a time without a zone",
+      { type: "string", format: "date-time" },
+      "2026-01-01T00:00:00",
+      [expect.stringContaining("date-time"), unchecked],
+    ],
     ["an unknown format", { type: "string", format: "colour" }, "?", []],
     [
       "too many",

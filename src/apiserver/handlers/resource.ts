@@ -6,6 +6,7 @@ import {
   acceptsLocalObjects,
   type ResourceDefinition,
   type Subresource,
+  badRequest,
 } from "../../api/index.ts";
 import { addWarning, type RequestContext } from "../context.ts";
 import type { StoredObject } from "../registry/object-store.ts";
@@ -177,6 +178,7 @@ async function patch(request: ResourceRequest, strategy: UpdateStrategy): Promis
     info,
     async (current, bytes) => {
       const next = await apply(current as KubeObject, bytes);
+      if (!next.metadata.name) throw badRequest(`the patch removes the name of the object (${info.name})`);
       checkName(next, info.name);
       setNamespace(next, definition, info.namespace);
       return next;

@@ -31,7 +31,7 @@ export function setUpdateMetadata(next: KubeObject, old: KubeObject): void {
   next.apiVersion = old.apiVersion;
   next.kind = old.kind;
   metadata.uid ||= old.metadata.uid;
-  metadata.creationTimestamp ||= old.metadata.creationTimestamp;
+  metadata.creationTimestamp = old.metadata.creationTimestamp;
   metadata.resourceVersion = old.metadata.resourceVersion;
   delete metadata.selfLink;
   keepOld(metadata, old.metadata, "generation");

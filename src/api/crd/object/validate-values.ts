@@ -63,7 +63,14 @@ function checkType(schema: Schema, value: unknown, path: string): FieldError[] {
   const found = typeNameOf(value);
   if (found === "null" && schema.nullable) return [];
   const isRight = types.includes(found) || (found === "integer" && types.includes("number"));
-  return isRight ? [] : [wrongType(path, types.join(","), found)];
+  if (!isRight) return [wrongType(path, types.join(","), found)];
+  return found === "integer" && types.includes("integer") ? checkBits(schema, value as number, path) : [];
+}
+
+/** An operator in Go cannot read a larger integer, nor any list with the object. */
+function checkBits({ format }: Schema, value: number, path: string): FieldError[] {
+  if (format === "int32") return (value | 0) === value ? [] : [wrong(path, value, "must be of type int32")];
+  return Math.abs(value) < 2 ** 63 ? [] : [wrong(path, value, "must be between -9.2e18 and 9.2e18")];
 }
 
 const wrongType = (path: string, wanted: string, value: string): FieldError => ({
