@@ -36,7 +36,8 @@ export const checks: readonly Check[] = [
   { id: "hostPorts", level: "baseline", find: findHostPorts },
   { id: "hostProbesAndHostLifecycle", level: "baseline", find: findProbeHosts },
   { id: "privileged", level: "baseline", find: findPrivileged },
-  { id: "procMount", level: "baseline", find: findProcMount },
+  { id: "procMount", level: "baseline", find: findProcMountOfHostUsers },
+  { id: "procMount_restricted", level: "restricted", overrides: "procMount", find: findProcMount },
   { id: "restrictedVolumes", level: "restricted", overrides: "hostPathVolumes", find: findVolumeTypes },
   { id: "runAsNonRoot", level: "restricted", find: findRoot },
   { id: "runAsUser", level: "restricted", find: findUserZero },
@@ -164,9 +165,8 @@ function findProbeHosts(pod: SubjectPod): Finding | undefined {
   const hostsOf = (container: Container): string[] => {
     const { livenessProbe, readinessProbe, startupProbe, lifecycle } = container;
     const handlers = [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop];
-    return handlers
-      .flatMap((each) => [each?.httpGet?.host, each?.tcpSocket?.host])
-      .filter((host) => !isOwnHost(host)) as string[];
+    // The kubelet connects from the node, so 127.0.0.1 is the node too.
+    return handlers.flatMap((each) => [each?.httpGet?.host, each?.tcpSocket?.host].flatMap((host) => host || []));
   };
   const bad = names(pod, (container) => hostsOf(container).length > 0);
   if (bad.length === 0) return undefined;
@@ -175,18 +175,18 @@ function findProbeHosts(pod: SubjectPod): Finding | undefined {
   return { reason: "probe or lifecycle host", detail: `${named(bad)} ${verb} probe or lifecycle hosts ${hosts}` };
 }
 
-const isOwnHost = (host: string | undefined): boolean =>
-  host === undefined || host === "" || host === "127.0.0.1" || host === "::1";
-
 function findPrivileged(pod: SubjectPod): Finding | undefined {
   const bad = names(pod, ({ securityContext }) => securityContext?.privileged === true);
   if (bad.length === 0) return undefined;
   return { reason: "privileged", detail: `${named(bad)} must not set securityContext.privileged=true` };
 }
 
+/** The hidden parts of /proc are of little use to a pod with its own users. */
+function findProcMountOfHostUsers(pod: SubjectPod): Finding | undefined {
+  return pod.spec.hostUsers === false ? undefined : findProcMount(pod);
+}
+
 function findProcMount(pod: SubjectPod): Finding | undefined {
-  // A pod in a user namespace of its own cannot see the /proc of the node.
-  if (pod.spec.hostUsers === false) return undefined;
   const mountOf = ({ securityContext }: Container) => securityContext?.procMount ?? "Default";
   const bad = names(pod, (container) => mountOf(container) !== "Default");
   if (bad.length === 0) return undefined;

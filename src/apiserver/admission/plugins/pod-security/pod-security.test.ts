@@ -88,6 +88,17 @@ describe("a check finds", () => {
       two({ procMount: "Unmasked" }),
       'procMount: containers "a", "b" must not set securityContext.procMount to "Unmasked"',
     ],
+    ["procMount", pod({ hostUsers: false, containers: [container("a", { procMount: "Unmasked" })] }), undefined],
+    [
+      "procMount_restricted",
+      pod({ hostUsers: false, containers: [container("a", { procMount: "Unmasked" })] }),
+      'procMount: container "a" must not set securityContext.procMount to "Unmasked"',
+    ],
+    [
+      "hostProbesAndHostLifecycle",
+      pod({ containers: [container("a", {}, { livenessProbe: { httpGet: { host: "127.0.0.1", port: 2379 } } })] }),
+      'probe or lifecycle host: container "a" uses probe or lifecycle hosts "127.0.0.1"',
+    ],
     [
       "restrictedVolumes",
       pod({
