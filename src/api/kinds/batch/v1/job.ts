@@ -31,7 +31,7 @@ export const jobs = defineResource<Job>({
   hasGeneration: true,
   defaults: (job) => {
     if (job.spec) defaultSpec(job.spec);
-    if (job.spec?.selector) defaultLabels(job);
+    if (job.spec?.selector?.matchLabels) defaultLabels(job);
   },
   ...separateStatus,
   prepareForCreate: (job) => {
