@@ -1,4 +1,4 @@
-/** Compiles a seccomp profile to a filter that decides as the one of runc with libseccomp. Pure. */
+/** Compiles a seccomp profile to a filter. Pure. */
 import type { Condition, Operator, Profile, Rule } from "./profile.ts";
 import {
   type Abi,
@@ -72,9 +72,8 @@ function refuseNewerCalls(abi: Abi, { rules }: Profile): readonly Instruction[] 
 const multiplexers = {
   socketcall: `- socket bind connect listen accept getsockname getpeername socketpair send recv sendto recvfrom shutdown
     setsockopt getsockopt sendmsg recvmsg accept4 recvmmsg sendmmsg`.split(/\s+/),
-  ipc: "- semop semget semctl semtimedop - - - - - - msgsnd msgrcv msgget msgctl - - - - - - shmat shmdt shmget shmctl".split(
-    " ",
-  ),
+  ipc: `- semop semget semctl semtimedop - - - - - - msgsnd msgrcv msgget msgctl
+    - - - - - - shmat shmdt shmget shmctl`.split(/\s+/),
 };
 
 /** The other arguments are in memory, which a filter cannot read. So a rule with conditions can deny, but not allow. */

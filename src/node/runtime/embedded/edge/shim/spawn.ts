@@ -82,7 +82,8 @@ long spawn(struct request *q) {
   }
   syscall(q->write, q->status, failure, 16L);
   syscall(q->exit, 127L);
-  return 0;
+  /* A seccomp profile may deny the exit. The child must never return to JavaScript, so it crashes. */
+  return *(volatile long *)0;
 }
 `;
 
