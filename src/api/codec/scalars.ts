@@ -101,7 +101,7 @@ export function describeValue(value: unknown): string {
   }
 }
 
-const isInt32 = (value: unknown): value is number => typeof value === "number" && (value | 0) === value;
+export const isInt32 = (value: unknown): value is number => typeof value === "number" && (value | 0) === value;
 
 /** The largest double that is an int64. */
 const int64Max = 2 ** 63 - 1024;

@@ -5,7 +5,7 @@
  * schema became stricter.
  */
 import { equalJson, isJsonObject } from "../../../lib/base/index.ts";
-import { type FieldError, invalidValue, notSupported, required, tooLong, tooMany } from "../../index.ts";
+import { type FieldError, invalidValue, isInt32, notSupported, required, tooLong, tooMany } from "../../index.ts";
 import { matchesFormat } from "./formats.ts";
 import { oldItems } from "./validate-lists.ts";
 import { matchesPattern } from "./pattern.ts";
@@ -69,7 +69,7 @@ function checkType(schema: Schema, value: unknown, path: string): FieldError[] {
 
 /** An operator in Go cannot read a larger integer, nor any list with the object. */
 function checkBits({ format }: Schema, value: number, path: string): FieldError[] {
-  if (format === "int32") return (value | 0) === value ? [] : [wrong(path, value, "must be of type int32")];
+  if (format === "int32") return isInt32(value) ? [] : [wrong(path, value, "must be of type int32")];
   return Math.abs(value) < 2 ** 63 ? [] : [wrong(path, value, "must be between -9.2e18 and 9.2e18")];
 }
 
