@@ -1,5 +1,5 @@
 /**
- * Writes the numbers of all system calls, for seccomp filters. They are read from the kernel headers of Debian unstable.
+ * Writes the numbers of all system calls. They are read from the kernel headers of Debian unstable.
  *
  *   bun scripts/generate-system-calls.ts
  */
@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { unpackDebianPackages } from "./debian.ts";
 
-const output = join(import.meta.dir, "../src/node/runtime/embedded/seccomp/system-calls.ts");
+const output = join(import.meta.dir, "../src/lib/linux/system-calls.ts");
 const armPrivateBase = 0x0f0000;
 
 const folder = mkdtempSync(join(tmpdir(), "kubun-headers-"));

@@ -2,7 +2,7 @@
  * Assembles a static ELF program that makes a fixed list of system calls and then exits. It has no branches and ignores
  * the results. Such a process needs a few pages of memory, and no compiler is needed to build it. Pure.
  */
-import { type Architecture, type SystemCall, systemCallNumbers } from "./numbers.ts";
+import { type Architecture, type SystemCall, systemCallNumberOn } from "./numbers.ts";
 
 export type Operand =
   /** From 0 to 2^32 - 1. */
@@ -25,7 +25,7 @@ export function assemble(architecture: Architecture, calls: readonly Call[], dat
       if ("addressOf" in operand) return machine.set(register, dataAddress + operand.addressOf);
       return machine.load(register, dataAddress + operand.valueAt);
     }),
-    ...machine.call(systemCallNumbers[architecture][call]),
+    ...machine.call(systemCallNumberOn(architecture, call)),
   ]);
   return link(machine.elfNumber, code, data);
 }

@@ -2,4 +2,5 @@
 export * from "./default-path.ts";
 export * from "./executable.ts";
 export * from "./numbers.ts";
+export * from "./system-calls.ts";
 export * from "./terminal.ts";

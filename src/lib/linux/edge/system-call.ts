@@ -3,7 +3,7 @@
  */
 import { dlopen, ptr, read } from "bun:ffi";
 import type { Architecture, SystemCall } from "../numbers.ts";
-import { errnoName, errnoText, systemCallNumbers } from "../numbers.ts";
+import { errnoName, errnoText, systemCallNumberOn } from "../numbers.ts";
 
 const symbols = {
   syscall: { args: ["i64", "i64", "i64", "i64", "i64", "i64", "i64"], returns: "i64" },
@@ -30,7 +30,7 @@ export function architecture(): Architecture {
 }
 
 export function systemCallNumber(call: SystemCall): number {
-  return systemCallNumbers[architecture()][call];
+  return systemCallNumberOn(architecture(), call);
 }
 
 /**
