@@ -89,8 +89,13 @@ function openAudit(mode: string): ReturnType<typeof openAuditLog> | undefined {
   return openAuditLog(createSystemWorld({ level: "error" }), {
     policyFile: mode === "all" ? policyFile : undefined,
     log: {
-      ...{ path: join(folder, "audit.log"), bytesMax: 2 ** 27, ageMaxMs: 0, backupsMax: 1, compresses: false },
-      ...{ mode: "batch", batch: { bufferSize: 10_000, sizeMax: 400, waitMs: 0, parallelMax: 1 } },
+      path: join(folder, "audit.log"),
+      bytesMax: 2 ** 27,
+      ageMaxMs: 0,
+      backupsMax: 1,
+      compresses: false,
+      mode: "batch",
+      batch: { bufferSize: 10_000, sizeMax: 400, waitMs: 0, parallelMax: 1 },
     },
     webhook: undefined,
     parts: [],

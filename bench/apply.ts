@@ -42,7 +42,11 @@ const steps: Readonly<Record<string, () => unknown>> = {
   "an apply that adds a field": () =>
     decided(
       applyConfiguration({
-        ...{ ...write, live, configuration, kind: definition, force: false },
+        ...write,
+        live,
+        configuration,
+        kind: definition,
+        force: false,
         by: { ...by, manager: "other", operation: "Apply" },
       }),
     ),

@@ -15,7 +15,8 @@ import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { isJson, numberFlag } from "./support/flags.ts";
 
 await enterOwnNetwork();
-const [rate, seconds] = [numberFlag("--rate", 1000), numberFlag("--seconds", 30)];
+const rate = numberFlag("--rate", 1000);
+const seconds = numberFlag("--seconds", 30);
 const tickMs = 20;
 /** Like browsers, the clients wait for their answers. */
 const clientsMax = 200;
@@ -25,7 +26,8 @@ await cluster.start();
 await buildSelf(cluster);
 await eventually("NodePools are served", () => cluster.must(["apply", "-f", "examples/autoscaled.yaml"]));
 const informers = createInformerSet({ client: await clientOf(cluster), world: createSystemWorld({ level: "error" }) });
-const [pods, nodes] = [informers.informer(resourceReferences.pods), informers.informer(resourceReferences.nodes)];
+const pods = informers.informer(resourceReferences.pods);
+const nodes = informers.informer(resourceReferences.nodes);
 const pools = () => cluster.must(["get", "nodepool/local", "-o", "jsonpath={.status.machines[*].name}"]);
 const readyPods = (): number =>
   [...pods.list()].filter(({ status }) => isConditionTrue(status?.conditions, "Ready")).length;

@@ -22,11 +22,9 @@ import { timeAll } from "./support/timing.ts";
 const chromium = await ensureTool("chromium");
 await enterOwnNetwork();
 
-const [podCount, replacements, minutes] = [
-  numberFlag("--pods", 10_000),
-  numberFlag("--replacements", 10),
-  numberFlag("--minutes", 1),
-];
+const podCount = numberFlag("--pods", 10_000);
+const replacements = numberFlag("--replacements", 10);
+const minutes = numberFlag("--minutes", 1);
 const nodeCount = Math.ceil(podCount / 100);
 const { pods, serviceAccounts } = resourceReferences;
 
@@ -40,7 +38,10 @@ await cluster.start();
 const client = await clientOf(cluster);
 await client.create(serviceAccounts, { metadata: { name: "bench", namespace: "default" } });
 const hollow = await startHollowNodes({
-  ...{ world: createSystemWorld({ level: "error" }), client, heartbeats: client, heartbeatMs: 30_000 },
+  world: createSystemWorld({ level: "error" }),
+  client,
+  heartbeats: client,
+  heartbeatMs: 30_000,
   nodes: Array.from({ length: nodeCount }, (_, at) => ({
     name: `node-${at}`,
     resources: { cpu: "64", memory: "256Gi", pods: "200" },
@@ -51,7 +52,8 @@ const createPod = (number: number) =>
   client.create(pods, {
     metadata: { name: nameOf(number), namespace: "default", labels: { app: `app-${number % 500}` } },
     spec: {
-      ...{ nodeName: `node-${number % nodeCount}`, serviceAccountName: "bench" },
+      nodeName: `node-${number % nodeCount}`,
+      serviceAccountName: "bench",
       containers: [
         { name: "main", image: "example.com/app:1", resources: { requests: { cpu: "100m", memory: "64Mi" } } },
       ],
@@ -87,19 +89,16 @@ clearInterval(churn);
 await hollow.stop();
 
 printFigures({
-  ...{
-    overviewFirstPaintMs: overviewMs[0],
-    overviewCompleteMs: overviewMs[1],
-    firstRowsMs: listMs[0],
-    allRowsMs: listMs[1],
-  },
+  overviewFirstPaintMs: overviewMs[0],
+  overviewCompleteMs: overviewMs[1],
+  firstRowsMs: listMs[0],
+  allRowsMs: listMs[1],
   ...frames,
-  ...{
-    heapFirstMegabytes: heapMegabytes[0]!,
-    heapLastMegabytes: heapMegabytes.at(-1)!,
-    heapMaxMegabytes: Math.max(...heapMegabytes),
-  },
-  ...{ replacedPods: oldest, loadAverage: loadavg()[1]! },
+  heapFirstMegabytes: heapMegabytes[0]!,
+  heapLastMegabytes: heapMegabytes.at(-1)!,
+  heapMaxMegabytes: Math.max(...heapMegabytes),
+  replacedPods: oldest,
+  loadAverage: loadavg()[1]!,
 });
 
 /** Loads a page without a cache. Returns the milliseconds from the start of the navigation until each selector matches. */
@@ -119,7 +118,8 @@ async function scroll(tab: Page): Promise<Record<string, number>> {
     (await devTools.send("Performance.getMetrics")).metrics.find(({ name }) => name === "TaskDuration")!.value * 1000;
   const beforeMs = await workMs();
   const eachMs = await tab.evaluate<number[]>(`(async () => {
-    const [table, times] = [document.querySelector(".table"), []];
+    const table = document.querySelector(".table");
+    const times = [];
     for (let frame = 0; frame <= 600; frame++) {
       times.push(await new Promise(requestAnimationFrame));
       table.scrollTop += 40;

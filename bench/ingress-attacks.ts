@@ -16,7 +16,10 @@ import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";
 
 const options = { seconds: numberFlag("--seconds", 5), only: flag("--only", ""), role: flag("--role", "") };
-const [address, attacker, port, backendPort] = ["127.0.0.1", "127.0.0.2", 8080, 8081];
+const address = "127.0.0.1";
+const attacker = "127.0.0.2";
+const port = 8080;
+const backendPort = 8081;
 const host = "s0.test";
 const largeBytes = 4 * 1024 * 1024;
 const hidden = `GET /smuggled HTTP/1.1\r\nhost: ${host}\r\n\r\n`;
@@ -67,10 +70,14 @@ async function main(): Promise<void> {
     const served = timesMs.filter((ms) => ms < Infinity);
     const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${proxy.pid}/status`, "utf8"))![1]);
     rows.push({
-      ...{ attack, achieved: (await child.stdout.text()).trim(), smuggled: backend.takeSmuggled() },
+      attack,
+      achieved: (await child.stdout.text()).trim(),
+      smuggled: backend.takeSmuggled(),
       othersFailed: `${timesMs.length - served.length} of ${timesMs.length}`,
-      ...{ othersP50Ms: Math.round(quantile(served, 0.5)), othersMaxMs: Math.round(quantile(served, 1)) },
-      ...{ cpuSeconds: Math.round((cpuSeconds(proxy.pid) - cpuBefore) * 10) / 10, megabytes: Math.round(peak / 1024) },
+      othersP50Ms: Math.round(quantile(served, 0.5)),
+      othersMaxMs: Math.round(quantile(served, 1)),
+      cpuSeconds: Math.round((cpuSeconds(proxy.pid) - cpuBefore) * 10) / 10,
+      megabytes: Math.round(peak / 1024),
     });
     proxy.kill();
     await proxy.exited;

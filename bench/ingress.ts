@@ -44,7 +44,11 @@ async function main(): Promise<void> {
   const nowMs = Date.now();
   const authority = await createAuthority({ commonName: "bench", nowMs, validDays: 1 });
   const pair = await issueCertificate(authority, {
-    ...{ commonName: host, dnsNames: [host], usages: ["server"], nowMs, validDays: 1 },
+    commonName: host,
+    dnsNames: [host],
+    usages: ["server"],
+    nowMs,
+    validDays: 1,
   });
   writeFileSync(join(folder, "tls.pem"), pair.certificate + pair.key);
   const self = [process.execPath, import.meta.path, "--routes", String(options.routes), "--serve"];
@@ -98,7 +102,8 @@ async function measure(proxy: string, pid: number, url: string, connections: Fig
   const requests = countOf(text);
   if (/Non-2xx/.test(text)) throw new Error(text);
   return {
-    ...{ proxy, connections },
+    proxy,
+    connections,
     perSecond: Math.round(requests / options.seconds),
     p99: /^\s+99%\s+(\S+)/m.exec(text)?.[1] ?? "",
     cpuMicroseconds: Math.round((usedMs * 1000) / requests),
@@ -158,11 +163,22 @@ function writeNginx(folder: string): string {
 function writeHaproxy(folder: string): string {
   const path = join(folder, "haproxy.cfg");
   const lines = [
-    ...["global", " nbthread 1", " maxconn 4096"],
-    ...["defaults", " mode http", " option http-keep-alive", " http-reuse always", " option forwardfor"],
-    ...[" timeout client 30s", " timeout server 30s", " timeout connect 5s"],
-    ...["listen all", ` bind ${address}:29085`, ` bind ${address}:29086 ssl crt ${join(folder, "tls.pem")}`],
-    ...[` server backend ${address}:${backendPort}`, ""],
+    "global",
+    " nbthread 1",
+    " maxconn 4096",
+    "defaults",
+    " mode http",
+    " option http-keep-alive",
+    " http-reuse always",
+    " option forwardfor",
+    " timeout client 30s",
+    " timeout server 30s",
+    " timeout connect 5s",
+    "listen all",
+    ` bind ${address}:29085`,
+    ` bind ${address}:29086 ssl crt ${join(folder, "tls.pem")}`,
+    ` server backend ${address}:${backendPort}`,
+    "",
   ];
   writeFileSync(path, lines.join("\n"));
   return path;

@@ -28,7 +28,9 @@ const waitMsMax = 300_000;
 const sleep = `sleep ${1_000_000 + process.pid}`;
 
 const container = (name: string, script: string, more: object = {}) => ({
-  ...{ name, image: busyboxImage, command: ["sh", "-c", script] },
+  name,
+  image: busyboxImage,
+  command: ["sh", "-c", script],
   ...more,
 });
 const main = (more?: object) => container("main", `echo up; ${sleep} & ${sleep}`, more);

@@ -53,13 +53,18 @@ async function measureRules(): Promise<void> {
   using node = new TestNamespace().loopbackUp();
   setNetworkNamespace(node.fd);
   const network = createPodNetwork({
-    ...{ world, directory: testFolder(), podCidr: "10.42.0.0/24", clusterCidr: "10.42.0.0/16" },
+    world,
+    directory: testFolder(),
+    podCidr: "10.42.0.0/24",
+    clusterCidr: "10.42.0.0/16",
   });
   await network.start();
-  const [server, client] = [new TestNamespace(), new TestNamespace()];
+  const server = new TestNamespace();
+  const client = new TestNamespace();
   const attach = async (sandboxId: string, { path: netnsPath }: TestNamespace) =>
     (await network.attach({ sandboxId, netnsPath, portMappings: [] })).ips[0]!;
-  const [serverIp, clientIp] = [await attach("server", server), await attach("client", client)];
+  const serverIp = await attach("server", server);
+  const clientIp = await attach("client", client);
   using listener = server.listen("0.0.0.0", 8080);
 
   const planner = new PolicyPlanner("IPv4");
@@ -117,7 +122,8 @@ async function measureAgent(): Promise<void> {
   await cluster.start();
   await buildImage(cluster);
   const client = await clientOf(cluster);
-  const [server, peer] = [await startPod(client, "server", "app-0"), await startPod(client, "client", "app-1")];
+  const server = await startPod(client, "server", "app-0");
+  const peer = await startPod(client, "client", "app-1");
   await createPolicies(client);
   using there = inNetworkNamespace(networkOf(server), () => new UdpSocket("0.0.0.0", 5000));
   using here = inNetworkNamespace(networkOf(peer), () => new UdpSocket("0.0.0.0", 5001));
@@ -147,7 +153,8 @@ async function measureAgent(): Promise<void> {
 async function createPolicies(client: Client): Promise<void> {
   for (let index = 0; index < options.policies; index++) {
     await client.create(resourceReferences.networkPolicies, {
-      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
       metadata: { name: `policy-${index}`, namespace: "default" },
       spec: specOf(index),
     });

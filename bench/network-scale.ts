@@ -38,8 +38,10 @@ async function main(): Promise<void> {
   await buildImage(cluster);
   const client = await clientOf(cluster);
   const { pid } = cluster.agent!;
-  const [server, peer] = [await startPod(client, "server", "app-0"), await startPod(client, "client", "app-1")];
-  const [startMs, startCpu] = [performance.now(), cpuSeconds(pid)];
+  const server = await startPod(client, "server", "app-0");
+  const peer = await startPod(client, "client", "app-1");
+  const startMs = performance.now();
+  const startCpu = cpuSeconds(pid);
   await fill(client, server.status!.podIP!);
   await eventually("the last route", async () => (await statusOf(options.routes - 1, "/")) === 200, patienceMs, 200);
   figures.fillSeconds = (performance.now() - startMs) / 1000;
@@ -47,7 +49,8 @@ async function main(): Promise<void> {
   figures.fillCpuSeconds = cpuSeconds(pid) - startCpu;
 
   const measure = async (name: string, change: Change): Promise<void> => {
-    const [timesMs, cpuBefore] = [await timeChanges(change), cpuSeconds(pid)];
+    const timesMs = await timeChanges(change);
+    const cpuBefore = cpuSeconds(pid);
     await timeChanges(change);
     figures[`${name}P50Ms`] = quantile(timesMs, 0.5);
     figures[`${name}MaxMs`] = quantile(timesMs, 1);

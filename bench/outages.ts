@@ -77,8 +77,10 @@ printFigures({
   problems: problems.length,
   registryRecoverySecondsMax: Math.max(...recoverySeconds.registry),
   diskRecoverySecondsMax: Math.max(...recoverySeconds.disk),
-  ...{ descriptorsBefore: before.descriptors, descriptorsAfter: after.descriptors },
-  ...{ megabytesBefore: before.megabytes, megabytesAfter: after.megabytes },
+  descriptorsBefore: before.descriptors,
+  descriptorsAfter: after.descriptors,
+  megabytesBefore: before.megabytes,
+  megabytesAfter: after.megabytes,
 });
 if (problems.length > 0) console.error(cluster.output);
 process.exitCode = problems.length > 0 ? 1 : 0;

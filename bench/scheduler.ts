@@ -61,7 +61,9 @@ const preemptions: readonly Workload[] = [
     measured: important({
       topologySpreadConstraints: [
         {
-          ...{ maxSkew: 1, topologyKey: zoneKey, whenUnsatisfiable: "DoNotSchedule" },
+          maxSkew: 1,
+          topologyKey: zoneKey,
+          whenUnsatisfiable: "DoNotSchedule",
           labelSelector: { matchLabels: { app: "web" } },
         },
       ],
@@ -84,7 +86,8 @@ for (const workload of [...workloads, ...preemptions].filter(
     const result = run(workload, nodes);
     results.push(result);
     if (values.output === "json") continue;
-    const [size, rate] = [String(nodes).padStart(6), String(result.decisionsPerSecond).padStart(8)];
+    const size = String(nodes).padStart(6);
+    const rate = String(result.decisionsPerSecond).padStart(8);
     console.log(`${workload.name.padEnd(54)} ${size} nodes ${rate}/s   p50 ${result.p50Us} µs`);
   }
 }

@@ -61,7 +61,9 @@ async function main(): Promise<void> {
     await eventually("a sound cluster", async () => (await isSpread(witness)) && isServed(), recoveryMsMax);
     if (!isJson) console.log(`${event} …`);
     const leader = await leaderOf(witness);
-    const [fromMs, restore, toMs] = [Date.now(), await happen(), Date.now()];
+    const fromMs = Date.now();
+    const restore = await happen();
+    const toMs = Date.now();
     await Bun.sleep(patienceMs);
     for (const [path, samples] of Object.entries(paths)) {
       const during = samples.filter(({ startMs }) => startMs >= fromMs && startMs <= toMs);
@@ -213,7 +215,8 @@ async function measureThroughput(near: RoutedNode, far: RoutedNode): Promise<rea
   const pods = await podsOf(near);
   const podOn = (name: string) => pods.find(({ spec }) => spec!.nodeName === name)!;
   const inside = (pod: Pod) => (command: readonly string[]) => ["nsenter", `--net=${networkOf(pod)}`, ...command];
-  const [own, remote] = [podOn(near.machine.name), podOn(far.machine.name)];
+  const own = podOn(near.machine.name);
+  const remote = podOn(far.machine.name);
   const beside = pods.find((pod) => pod !== own && pod !== remote)!;
   const paths = [
     {

@@ -28,14 +28,16 @@ for (let round = 1; round <= sizes.starts; round++) {
 
 const commit = (await mustRun(["git", "describe", "--always", "--dirty", "--exclude=*"])).trim();
 const comparison: Comparison = {
-  ...{ sizes, turns },
+  sizes,
+  turns,
   conditions: [
     `kubun ${commit}; ${upstreamVersions}; kubeadm's flags`,
     `${cpus().length} cores of ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GiB, Linux ${release().split("-")[0]}; ` +
       `load before the run ${load.toFixed(1)}; ${new Date().toISOString().slice(0, 10)}`,
   ],
 };
-const [table, chart] = [formatTable(comparison), drawChart(comparison)];
+const table = formatTable(comparison);
+const chart = drawChart(comparison);
 console.log(`\n${table}`);
 mkdirSync("dist", { recursive: true });
 writeFileSync("dist/beside-upstream.svg", chart);

@@ -78,7 +78,9 @@ function differenceOf(theirs: Answer, ours: Answer): string | undefined {
 
 async function askUpstream(method: string, path: string, body?: unknown): Promise<Answer> {
   const response = await fetch(`https://127.0.0.1:7443${path}`, {
-    ...{ method, body: JSON.stringify(body), tls: { rejectUnauthorized: false } },
+    method,
+    body: JSON.stringify(body),
+    tls: { rejectUnauthorized: false },
     headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
   });
   return { code: response.status, body: await response.json().catch(() => ({})) };

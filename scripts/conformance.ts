@@ -29,8 +29,16 @@ interface Options extends SelectionOptions {
  * because it must reap orphans.
  */
 const inNamespaces = [
-  ...["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc"],
-  ...["bash", "-c", '"$@"; exit', "init"],
+  "unshare",
+  "--net",
+  "--mount",
+  "--pid",
+  "--fork",
+  "--mount-proc",
+  "bash",
+  "-c",
+  '"$@"; exit',
+  "init",
 ];
 
 const program = new Command("npm run conformance --")

@@ -9,8 +9,14 @@ const assets = "/ui/assets/";
 
 /** Nothing is loaded from or sent to another host. CodeMirror and xterm.js add style elements. */
 const contentSecurityPolicy = [
-  ...["default-src 'none'", "script-src 'self'", "connect-src 'self'", "img-src 'self' data:"],
-  ...["style-src 'self' 'unsafe-inline'", "base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
+  "default-src 'none'",
+  "script-src 'self'",
+  "connect-src 'self'",
+  "img-src 'self' data:",
+  "style-src 'self' 'unsafe-inline'",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
 ].join("; ");
 
 export async function buildDashboard(): Promise<Site> {
@@ -39,7 +45,9 @@ interface Bundle {
 async function bundle(entry: string, options: Partial<BuildConfig> = {}): Promise<Bundle> {
   const { outputs } = await Bun.build({
     entrypoints: [resolve(sources, "dashboard/browser", entry)],
-    ...{ target: "browser", minify: true, plugins: [onlyWhatIsUsed] },
+    target: "browser",
+    minify: true,
+    plugins: [onlyWhatIsUsed],
     jsx: { runtime: "automatic", importSource: "preact", development: false },
     naming: { entry: "[name]-[hash].[ext]", chunk: "[name]-[hash].[ext]" },
     ...options,

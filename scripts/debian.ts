@@ -37,20 +37,25 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
   writeFileSync(join(work, "list.sources"), debianSources(request.suite));
   writeFileSync(join(work, "status"), ""); // otherwise a newer package installed from elsewhere would win
   const apt = [
-    ...["-o", `Dir::State::status=${work}/status`],
-    ...["-o", `Dir::Etc::sourcelist=${work}/list.sources`, "-o", "Dir::Etc::sourceparts=-"],
-    ...["-o", `Dir::State::lists=${work}/lists`, "-o", `Dir::Cache=${work}/cache`],
-    ...[
-      "-o",
-      "APT::Get::List-Cleanup=0",
-      "-o",
-      "APT::Sandbox::User=root",
-      "-o",
-      "Acquire::Languages=none",
-      "-o",
-      "Acquire::Retries=3",
-      "-q",
-    ],
+    "-o",
+    `Dir::State::status=${work}/status`,
+    "-o",
+    `Dir::Etc::sourcelist=${work}/list.sources`,
+    "-o",
+    "Dir::Etc::sourceparts=-",
+    "-o",
+    `Dir::State::lists=${work}/lists`,
+    "-o",
+    `Dir::Cache=${work}/cache`,
+    "-o",
+    "APT::Get::List-Cleanup=0",
+    "-o",
+    "APT::Sandbox::User=root",
+    "-o",
+    "Acquire::Languages=none",
+    "-o",
+    "Acquire::Retries=3",
+    "-q",
   ];
   await must(["apt-get", ...apt, "update"], work);
   const download = request.withDependencies

@@ -56,7 +56,8 @@ async function demo(): Promise<void> {
   // A file, because with --keep the agent outlives the demo, and a pipe would keep its reader waiting.
   const log = openSync(logOf(dataDirectory), "w");
   // This machine may have a web server of its own.
-  const [httpPort, httpsPort] = [freePort(), freePort()];
+  const httpPort = freePort();
+  const httpsPort = freePort();
   const ports = ["--http-port", String(httpPort), "--https-port", String(httpsPort)];
   const child = Bun.spawn([agent, "up", "--data-dir", dataDirectory, "--bind", "127.0.0.1", ...ports], {
     stdio: ["ignore", log, log],

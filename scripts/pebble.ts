@@ -111,13 +111,12 @@ async function writeCertificates(folder: string): Promise<string> {
 function writeConfig(folder: string, port: number, httpPort: number): string {
   const path = join(folder, `${port}.json`);
   const pebble = {
-    ...{
-      listenAddress: `${address}:${port}`,
-      managementListenAddress: `${address}:${port + 1}`,
-      httpPort,
-      tlsPort: 443,
-    },
-    ...{ certificate: join(folder, "tls.crt"), privateKey: join(folder, "tls.key") },
+    listenAddress: `${address}:${port}`,
+    managementListenAddress: `${address}:${port + 1}`,
+    httpPort,
+    tlsPort: 443,
+    certificate: join(folder, "tls.crt"),
+    privateKey: join(folder, "tls.key"),
     profiles: { default: { description: "short", validityPeriod: 6 * 86_400 } },
   };
   writeFileSync(path, JSON.stringify({ pebble }));

@@ -53,7 +53,8 @@ async function firstFailure(
   const command = [process.execPath, "scripts/sim.ts", "--worker", "--seeds", `${seeds}`];
   const child = Bun.spawn(command, { cwd: copy, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const decoder = new TextDecoder();
-  let [rest, last] = ["", 0];
+  let rest = "";
+  let last = 0;
   for await (const chunk of child.stdout) {
     const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
     rest = lines.pop()!;

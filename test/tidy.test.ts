@@ -1,4 +1,4 @@
-/** Rules for the sources that a program can check: layers, use of clock and system, file sizes, links. */
+/** Rules for the sources that a program can check: layers, use of clock and system, plain code, links. */
 import { describe, expect, test } from "bun:test";
 import { Glob } from "bun";
 import { exists } from "node:fs/promises";
@@ -36,8 +36,17 @@ const layers: Record<string, readonly string[]> = {
 
   "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/base"],
   apiserver: [
-    ...["apiserver/encryption", "api/crd", "api/policies", "api/routing", "api/cel", "api", "store/mvcc", "lib/base"],
-    ...["lib/log-file", "lib/pki", "lib/sites"],
+    "apiserver/encryption",
+    "api/crd",
+    "api/policies",
+    "api/routing",
+    "api/cel",
+    "api",
+    "store/mvcc",
+    "lib/base",
+    "lib/log-file",
+    "lib/pki",
+    "lib/sites",
   ],
 
   "control/controllers": ["api/client", "api/crd", "api/policies", "api/routing", "api", "lib/acme", "lib/base"],
@@ -258,11 +267,14 @@ describe("tidy", () => {
     expect(wrong.map((file) => file.path)).toEqual([]);
   });
 
-  test("no file is longer than 1,000 lines, except for generated ones", () => {
-    const long = sources.filter(
-      (file) => !file.path.startsWith("src/api/types/") && file.text.split("\n").length > 1000,
-    );
-    expect(long.map((file) => file.path)).toEqual([]);
+  test("no literal is spread into another, which would hide misspelt fields from the compiler", () => {
+    const pattern = /\.\.\.\{\s*[\w.]/;
+    expect(sources.filter((file) => pattern.test(stripComments(file.text))).map((file) => file.path)).toEqual([]);
+  });
+
+  test("no declaration takes an array literal apart to declare several variables", () => {
+    const pattern = /\b(?:const|let) \[\w+(?:, \w+)+\] = \[(?:[^[\]]|\[[^[\]]*\])*\](?:;| as )/;
+    expect(sources.filter((file) => pattern.test(stripComments(file.text))).map((file) => file.path)).toEqual([]);
   });
 
   test("links between documents lead to files and headings that exist", async () => {

@@ -20,7 +20,8 @@ export function medians(runs: readonly Figures[]): Figures {
 /** How many times better kubun is. For times the smaller figure is better, for rates the larger one. */
 export function ratios(ours: Figures, theirs: Figures): Figures {
   const ratio = (name: string): number => {
-    const [our, their] = [ours[name]!, theirs[name]!];
+    const our = ours[name]!;
+    const their = theirs[name]!;
     return significant(name.endsWith("PerSecond") ? our / their : their / our);
   };
   return Object.fromEntries(

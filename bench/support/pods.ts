@@ -29,7 +29,9 @@ export function networkOf({ metadata: { uid } }: Pod): string {
 export async function startPod(client: Client, name: string, app: string): Promise<Pod> {
   const { pods } = resourceReferences;
   await client.create(pods, {
-    ...{ apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "default", labels: { app } } },
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name, namespace: "default", labels: { app } },
     spec: {
       terminationGracePeriodSeconds: 0,
       containers: [{ name, image: "kubun.local/agent:latest", args: ["hello"], imagePullPolicy: "IfNotPresent" }],

@@ -46,7 +46,8 @@ export function drawChart(comparison: Comparison): string {
 }
 
 function drawRow({ title, values, lead }: Result, y: number, xOf: (lead: number) => number): readonly string[] {
-  const [left, right] = [xOf(Math.min(1, lead)), xOf(Math.max(1, lead))];
+  const left = xOf(Math.min(1, lead));
+  const right = xOf(Math.max(1, lead));
   const baseline = y + 17;
   const short = (value: string) => value.replace(" of a core", "");
   return [

@@ -16,7 +16,8 @@ export class Client implements Disposable {
 
   constructor(kubeconfig: string) {
     const [{ clusters, users }] = parseYamlDocuments(readFileSync(kubeconfig, "utf8")) as [Kubeconfig];
-    const [{ cluster }, { user }] = [clusters[0], users[0]];
+    const { cluster } = clusters[0];
+    const { user } = users[0];
     const decode = (base64 = "") => Buffer.from(base64, "base64");
     this.#session = connect(cluster["server"]!, {
       ca: decode(cluster["certificate-authority-data"]),

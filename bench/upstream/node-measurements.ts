@@ -33,7 +33,8 @@ export async function measureStart(system: System): Promise<Figures> {
 export async function measureIdle(_: System, { idleSeconds }: Sizes): Promise<Figures> {
   await Bun.sleep((idleSeconds * 1000) / 2);
   const ticks = () => sumOverSystem(processorTicks);
-  const [before, elapsed] = [ticks(), stopwatch()];
+  const before = ticks();
+  const elapsed = stopwatch();
   await Bun.sleep((idleSeconds * 1000) / 2);
   // A tick is one percent of a second.
   return { idleProcessor: (ticks() - before) / elapsed(), idleMemory: memoryMegabytes() };
@@ -46,8 +47,10 @@ export async function measurePodStarts(system: System, sizes: Sizes): Promise<Fi
   const parallel = await timeAll(sizes.parallelPods, podsAtOnce, (index) => starter.run(`parallel-${index}`));
   await removePods(system);
   return {
-    ...{ serialPodP50: quantile(serial.eachMs, 0.5), serialPodWorst: quantile(serial.eachMs, 1) },
-    ...{ parallelPodP50: quantile(parallel.eachMs, 0.5), parallelPodWorst: quantile(parallel.eachMs, 1) },
+    serialPodP50: quantile(serial.eachMs, 0.5),
+    serialPodWorst: quantile(serial.eachMs, 1),
+    parallelPodP50: quantile(parallel.eachMs, 0.5),
+    parallelPodWorst: quantile(parallel.eachMs, 1),
   };
 }
 

@@ -26,7 +26,8 @@ export function resultsOf({ sizes, turns }: Comparison): readonly Result[] {
         turns[system].flatMap((figures) => figures[name] ?? []),
         0.5,
       );
-    const [kubun, upstream] = [median("kubun"), median("upstream")];
+    const kubun = median("kubun");
+    const upstream = median("upstream");
     const format = (value: number) => `${formatNumber(value)}${row.unit === "/s" ? "" : " "}${row.unit}`;
     const lead = row.unit === "/s" ? kubun / upstream : upstream / kubun;
     return { ...row, values: { kubun: format(kubun), upstream: format(upstream) }, lead };
@@ -54,7 +55,8 @@ export function formatTable(comparison: Comparison): string {
   return [...[head, rule, ...rows].map(line), "", ...comparison.conditions.map((text) => `${text}.`)].join("\n");
 }
 
-const [begin, end] = ["<!-- written by bench/upstream.ts -->", "<!-- end -->"];
+const begin = "<!-- written by bench/upstream.ts -->";
+const end = "<!-- end -->";
 
 /** Replaces what is between the two marks of a Markdown document. */
 export function replaceSection(document: string, text: string): string {

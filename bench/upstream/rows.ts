@@ -19,9 +19,18 @@ export const fullSizes = {
 export type Sizes = typeof fullSizes;
 
 export const quickSizes: Sizes = {
-  ...{ starts: 1, idleSeconds: 3, serialPods: 3, parallelPods: 8, replicas: 5 },
-  ...{ serialRequests: 10, parallelRequests: 64, watchers: 5, watchedWrites: 50 },
-  ...{ fakeNodes: 3, scheduledPods: 20, listedPods: 100 },
+  starts: 1,
+  idleSeconds: 3,
+  serialPods: 3,
+  parallelPods: 8,
+  replicas: 5,
+  serialRequests: 10,
+  parallelRequests: 64,
+  watchers: 5,
+  watchedWrites: 50,
+  fakeNodes: 3,
+  scheduledPods: 20,
+  listedPods: 100,
 };
 
 export const podsAtOnce = 8;
@@ -36,7 +45,8 @@ export interface Row {
 
 export function rowsOf(sizes: Sizes) {
   const count = (value: number) => value.toLocaleString("en");
-  const [replicas, listed] = [count(sizes.replicas), count(sizes.listedPods)];
+  const replicas = count(sizes.replicas);
+  const listed = count(sizes.listedPods);
   const chart = { isInChart: true };
   return {
     ready: { title: "start → API ready", unit: "s", ...chart },

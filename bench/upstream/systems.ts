@@ -105,7 +105,11 @@ function kubeletCommand(folder: string): readonly string[] {
     authentication: { x509: { clientCAFile: "/etc/kubernetes/pki/ca.crt" } },
     clusterDNS: ["10.96.0.10"],
     clusterDomain: "cluster.local",
-    ...{ maxPods, cgroupRoot: cgroupRootOf(folder), cgroupDriver: "cgroupfs", failCgroupV1: false, failSwapOn: false },
+    maxPods,
+    cgroupRoot: cgroupRootOf(folder),
+    cgroupDriver: "cgroupfs",
+    failCgroupV1: false,
+    failSwapOn: false,
   });
   return ["kubelet", `--config=${config}`, "--kubeconfig=/etc/kubernetes/kubelet.conf", `--node-ip=${nodeAddress}`];
 }

@@ -18,8 +18,15 @@ const timeoutMs = 20 * 60_000;
 
 /** Those that leave many objects behind come last. */
 const measurements = [
-  ...[measureStart, measureIdle, measurePodStarts, measureDeployment, measureRecovery],
-  ...[measureRequests, measureWatch, measureScheduling, measureLists],
+  measureStart,
+  measureIdle,
+  measurePodStarts,
+  measureDeployment,
+  measureRecovery,
+  measureRequests,
+  measureWatch,
+  measureScheduling,
+  measureLists,
 ];
 
 setTimeout(() => {

@@ -37,7 +37,9 @@ function answer({ id, questions = [] }: Packet, hosts: ReadonlyMap<string, strin
   const { name = "", type } = questions[0] ?? {};
   const data = hosts.get(name.toLowerCase());
   return {
-    ...{ id, type: "response", questions },
+    id,
+    type: "response",
+    questions,
     flags: packet.RECURSION_DESIRED | packet.RECURSION_AVAILABLE | (data === undefined ? nameError : 0),
     answers: data !== undefined && type === "A" ? [{ name, type, ttl: 60, data }] : [],
   };

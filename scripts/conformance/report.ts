@@ -17,7 +17,8 @@ export function parseJunit(xml: string): readonly SpecResult[] {
     .slice(1)
     .flatMap((element) => {
       const attribute = (name: string) => unescapeXml(new RegExp(`\\b${name}="([^"]*)"`).exec(element)?.[1] ?? "");
-      const [name, status] = [attribute("name"), attribute("status")];
+      const name = attribute("name");
+      const status = attribute("status");
       const hasPassed = status === "passed";
       if (status === "skipped" || status === "pending" || (hasPassed && !name.startsWith("[It] "))) return [];
       const message = unescapeXml(/<(?:failure|error)\b[^>]*>([^<]*)/.exec(element)?.[1] ?? "");

@@ -32,7 +32,9 @@ export async function buildDocs(): Promise<Site> {
     navigation,
     version,
     assets: {
-      ...{ style: asset("style.css"), script: asset("page.js"), icon: addAsset(files, "icon.svg", logoSvg) },
+      style: asset("style.css"),
+      script: asset("page.js"),
+      icon: addAsset(files, "icon.svg", logoSvg),
       search: addAsset(files, "search.js", search),
     },
   };
@@ -77,7 +79,9 @@ function searchParts(pages: ReadonlyMap<string, Page>): string {
     .flatMap(([file, { title, parts: own }]) =>
       own.map(({ level, anchor, heading, text }) => ({
         address: addressOf(file) + (level === 1 ? "" : `#${anchor}`),
-        ...{ page: title, heading, text },
+        page: title,
+        heading,
+        text,
         weight: posix.dirname(file) === "docs" ? 1 : 0.3,
       })),
     );

@@ -86,7 +86,10 @@ export function createContext(
   // A request of HTTP/1.0 need not have a Host header, and health checks of load balancers often have none.
   const url = new URL(request.url.startsWith("/") ? `https://localhost${request.url}` : request.url);
   return {
-    ...{ request, url, leaderKey, isUpgradable },
+    request,
+    url,
+    leaderKey,
+    isUpgradable,
     id: givenId(request) ?? world.random.uuid(),
     nowMs: world.clock.now(),
     arrivalMs: world.clock.monotonicMs(),

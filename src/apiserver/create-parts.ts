@@ -59,15 +59,21 @@ export function createParts(options: ApiServerOptions): ServerParts {
   const roles = followRbac(cache, versions);
   const { issuer } = options.serviceAccounts;
   const tokens = new ServiceAccountTokens({
-    ...{ world, issuer, signature: createTokenSignature(options.serviceAccounts) },
+    world,
+    issuer,
+    signature: createTokenSignature(options.serviceAccounts),
     find: (resource, key) => objects.get({ group: "", resource }, key),
   });
   const sendReview = reviewSender(world, transport);
   const access = new Access(
     {
-      ...{ world, transport, send: sendReview, serviceAccounts: tokens },
+      world,
+      transport,
+      send: sendReview,
+      serviceAccounts: tokens,
       findSecret: (name) => objects.get({ group: "", resource: "secrets" }, { namespace: "kube-system", name }),
-      ...{ node: nodeAuthorizer(objects), rbac: createRbacAuthorizer(roles) },
+      node: nodeAuthorizer(objects),
+      rbac: createRbacAuthorizer(roles),
       controllers: options.controllerRules?.keys() ?? [],
     },
     options.access ?? defaultAccess,
@@ -82,7 +88,15 @@ export function createParts(options: ApiServerOptions): ServerParts {
 
   const staticFolders = new StaticFolders(world);
   const pluginContext = createPluginContext({
-    ...{ world, versions, objects, authorizer, roles, webhooks, sendReview, metrics, staticFolders },
+    world,
+    versions,
+    objects,
+    authorizer,
+    roles,
+    webhooks,
+    sendReview,
+    metrics,
+    staticFolders,
     async findStored(definition, key) {
       const found = await registry.find(definition, key);
       return found && registry.decode(definition, found);
@@ -98,15 +112,41 @@ export function createParts(options: ApiServerOptions): ServerParts {
   const quota = new QuotaLedger(storage, objects.resource({ group: "", resource: "resourcequotas" }));
   const lifecycles = lifecycleRules(options, cache, objects);
   const registry: Registry = new Registry({
-    ...{ world, storage, versions, admission, fieldOwners, quota, lifecycles, large },
+    world,
+    storage,
+    versions,
+    admission,
+    fieldOwners,
+    quota,
+    lifecycles,
+    large,
   });
 
   const objectChanges = objects.changes(reuseDependencies);
   const usage = new UsageReader({ ...world, read: kubeletReader({ objects, registry, versions, kubelet }) });
 
   return {
-    ...{ world, storage, past, limits, versions, cache, objects, registry, fieldOwners, admission, authorizer, tokens },
-    ...{ access, metrics, kubelet, usage, webhooks, backends, transport, large, staticFolders },
+    world,
+    storage,
+    past,
+    limits,
+    versions,
+    cache,
+    objects,
+    registry,
+    fieldOwners,
+    admission,
+    authorizer,
+    tokens,
+    access,
+    metrics,
+    kubelet,
+    usage,
+    webhooks,
+    backends,
+    transport,
+    large,
+    staticFolders,
     messages: new MessageCache(world.clock),
     components: options.components ?? [],
     isAccepted: certificateCheck(storage, options.isAccepted),

@@ -118,7 +118,10 @@ function createHandlers(
       const gauges = { ...cacheGauges(cache), ...flowGauges(flowControl), ...aggregator.gauges(), ...audit?.gauges() };
       return metrics.render(gauges) + ((await moreMetrics?.()) ?? "");
     },
-    ...{ clock: world.clock, version, tokens, extension },
+    clock: world.clock,
+    version,
+    tokens,
+    extension,
   });
   const respond: Handler = (context) => {
     const { info, url } = context;
@@ -132,13 +135,20 @@ function createHandlers(
       : handled;
   };
   const credentials = {
-    ...{ tokens: access.tokens, audience: tokens.issuer, log: world.log },
+    tokens: access.tokens,
+    audience: tokens.issuer,
+    log: world.log,
     get anonymous() {
       return access.anonymous;
     },
   };
   const chainOptions = {
-    ...{ world, limits, metrics, authorizer, flowControl, credentials },
+    world,
+    limits,
+    metrics,
+    authorizer,
+    flowControl,
+    credentials,
     sites: options.sites ?? new Map(),
     isAccepted: parts.isAccepted,
     countOf: ({ group, resource }: { readonly group: string; readonly resource: string }) =>
@@ -199,7 +209,9 @@ function bootstrapOptions(
   of: { readonly addresses: readonly string[]; readonly leaderKey: LeaderKey | undefined },
 ): BootstrapOptions {
   return {
-    ...{ registry, versions, leaderKey: of.leaderKey },
+    registry,
+    versions,
+    leaderKey: of.leaderKey,
     advertise: { addresses: of.addresses, port: advertise.port },
     serviceCidr,
     clusterIp: addressAt(cidrsOf(serviceCidr)[0]!, kubernetesOffset),

@@ -95,8 +95,12 @@ async function reconcileMembership({ world, config, store, apiServer, leaderKey 
     return apiServer.publishEndpoints(endpoints, leaderKey);
   };
   const reconciler = new MembershipReconciler({
-    ...{ world, storage: store.storage, leaderKey, member: store.member },
-    ...{ votersMax: config.votersMax, replaceAfterMs: config.replaceAfterMs },
+    world,
+    storage: store.storage,
+    leaderKey,
+    member: store.member,
+    votersMax: config.votersMax,
+    replaceAfterMs: config.replaceAfterMs,
     isNodeReady: async (name) => (await nodeState(apiServer, name)) === "ready",
     publish,
   });

@@ -58,7 +58,12 @@ export async function startServer(start: StartContext): Promise<void> {
   const encryption = await startEncryption(start, { store, certificates });
   const backups = new Backups({ world, config, paths, store });
   const apiServer = await startApiServer({
-    ...{ ...start, store, past, encryption, certificates, pki },
+    ...start,
+    store,
+    past,
+    encryption,
+    certificates,
+    pki,
     addresses: firstAddresses,
   });
   parts.add("API server", () => apiServer.close());
@@ -68,15 +73,13 @@ export async function startServer(start: StartContext): Promise<void> {
   const gateways = await (preparing ?? nodeParts.prepare(await podCidrOf(start, nodeClient)));
   const addresses = chooseAddresses(config, gateways);
   const control = serveControlSocket(paths.root, {
-    ...{
-      images: nodeParts.images,
-      processes: () => nodeParts.status(),
-      backups,
-      encryption,
-      storage: store.storage,
-      member: store.member,
-      supervisor: start.supervisor,
-    },
+    images: nodeParts.images,
+    processes: () => nodeParts.status(),
+    backups,
+    encryption,
+    storage: store.storage,
+    member: store.member,
+    supervisor: start.supervisor,
     rotateCertificates: () => renewAllCertificates({ ...start, store, certificates }, addresses),
     leave: (request) => {
       leaving.isRequested = true;
@@ -87,8 +90,15 @@ export async function startServer(start: StartContext): Promise<void> {
   });
   parts.add("control socket", () => control.close());
   const context: ServerContext = {
-    ...{ ...start, store, past, encryption, backups },
-    ...{ certificates, pki, apiServer, addresses },
+    ...start,
+    store,
+    past,
+    encryption,
+    backups,
+    certificates,
+    pki,
+    apiServer,
+    addresses,
   };
   removeUploads(start);
   const records = await listenForClients(context);
@@ -126,7 +136,9 @@ export async function startServer(start: StartContext): Promise<void> {
     });
   });
   followUpgrades(start, {
-    ...{ storage, client: nodeClient, processes: () => nodeParts.status() },
+    storage,
+    client: nodeClient,
+    processes: () => nodeParts.status(),
     tls: () => ({ ca: pki.ca.trusted, cert: pki.admin.certificate, key: pki.admin.key }),
   });
   // A new cluster is ready when its controllers have made the ServiceAccounts, the IngressClass and their definitions.

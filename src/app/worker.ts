@@ -73,8 +73,12 @@ export async function startWorker(start: StartContext): Promise<void> {
     leave: (request) =>
       leaveCluster(
         {
-          ...{ world, parts, member: undefined, isRemoved: () => false },
-          ...{ client: client, onLeft: start.setLeft },
+          world,
+          parts,
+          member: undefined,
+          isRemoved: () => false,
+          client: client,
+          onLeft: start.setLeft,
         },
         request,
       ),
@@ -94,11 +98,15 @@ export async function startWorker(start: StartContext): Promise<void> {
   const servers = new ServerListUpdater(start, client, [first, ...rest]);
   parts.add("server list", () => servers.stop());
   await nodeParts.start({
-    ...{ role: "worker", addresses, api, client: connectToApi(api.proxy, "agent") },
+    role: "worker",
+    addresses,
+    api,
+    client: connectToApi(api.proxy, "agent"),
     tls: {
       ...readWorkerPair(paths.pki, "kubelet-server"),
       client: kubelet,
-      ...{ apiServerCa: readFileSync(join(paths.pki, "kubelet-client-ca.crt"), "utf8"), clientCa: ca },
+      apiServerCa: readFileSync(join(paths.pki, "kubelet-client-ca.crt"), "utf8"),
+      clientCa: ca,
     },
   });
   const tls = () => ({ ca, cert: kubelet.certificate, key: kubelet.key });

@@ -47,7 +47,9 @@ export interface AttackedServer extends TestServer {
 
 export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): Promise<AttackedServer> {
   const api = await startAudited(undefined, {
-    ...{ helper: createHelper({ fieldTracking: "all" }), externalIpRanges: [], transport: nowhere },
+    helper: createHelper({ fieldTracking: "all" }),
+    externalIpRanges: [],
+    transport: nowhere,
     ...overrides,
   });
   const must = async (method: string, path: string, body?: unknown, headers = {}): Promise<Answer> => {

@@ -88,6 +88,8 @@ export const post = (path: string, body: unknown, headers?: AttackRequest["heade
 export const put = (path: string, body: unknown): AttackRequest => ({ method: "PUT", path, body });
 export const remove = (path: string, body?: unknown): AttackRequest => ({ method: "DELETE", path, body });
 export const patch = (path: string, body: unknown, type = "merge-patch+json"): AttackRequest => ({
-  ...{ method: "PATCH", path, body },
+  method: "PATCH",
+  path,
+  body,
   headers: { "content-type": `application/${type}` },
 });

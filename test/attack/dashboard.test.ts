@@ -86,7 +86,8 @@ describe("agent dashboard", () => {
 
   test("a thief who is faster than the owner of a link loses session and terminal when the owner comes", async () => {
     const code = newCode();
-    const [stolen, other] = [await signIn(code), await signIn()];
+    const stolen = await signIn(code);
+    const other = await signIn();
     const socket = openSocket(tokenProtocol(stolen));
     await next(socket, "open");
     socket.send(new Uint8Array([1]));
@@ -126,7 +127,8 @@ describe("a tenant's pod behind pods/proxy", async () => {
   await api.call("PATCH", `${core}/pods/p/status`, { status: { podIP: "10.42.0.9" } }, mergePatch);
   const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
   await api.call("POST", `${rbac}/rolebindings`, {
-    ...{ metadata: { name: "open" }, roleRef: { kind: "ClusterRole", name: "cluster-admin" } },
+    metadata: { name: "open" },
+    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
     subjects: ["system:anonymous", "system:serviceaccount:default:default"].map((name) => ({ kind: "User", name })),
   });
   const { token } = (await api.call("POST", `${core}/serviceaccounts/default/token`, { spec: {} })).body.status;

@@ -53,12 +53,14 @@ describe("admission", () => {
     const plugins = ["ValidatingAdmissionWebhook", "MutatingAdmissionWebhook", "ValidatingAdmissionPolicy"];
     const api = await startServer({ storage });
     await must(api, "POST", `${admission}/validatingwebhookconfigurations`, {
-      ...{ metadata: { name: "all" }, webhooks: [webhook] },
+      metadata: { name: "all" },
+      webhooks: [webhook],
     });
     expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([500, "InternalError"]);
     await api.server.close();
     await using again = await startServer({
-      ...{ storage, admission: { enable: [], disable: [...plugins, "MutatingAdmissionPolicy"] } },
+      storage,
+      admission: { enable: [], disable: [...plugins, "MutatingAdmissionPolicy"] },
     });
     await must(again, "POST", configMaps, configMap("x"));
   });
@@ -72,7 +74,8 @@ describe("admission", () => {
     const refusing = async () => {
       await must(api, "POST", `${admission}/validatingadmissionpolicies`, { metadata: { name: "all" }, spec });
       await must(api, "POST", `${admission}/validatingadmissionpolicybindings`, {
-        ...{ metadata: { name: "all" }, spec: { policyName: "all", validationActions: ["Deny"] } },
+        metadata: { name: "all" },
+        spec: { policyName: "all", validationActions: ["Deny"] },
       });
       expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([422, "Invalid"]);
     };
@@ -97,7 +100,8 @@ describe("admission", () => {
       },
     });
     await must(api, "POST", `${admission}/mutatingadmissionpolicybindings`, {
-      ...{ metadata: { name: "all" }, spec: { policyName: "all" } },
+      metadata: { name: "all" },
+      spec: { policyName: "all" },
     });
     expect(outcome(await api.call("POST", configMaps, configMap("x")))).toEqual([422, "Invalid"]);
     await must(api, "DELETE", `${admission}/mutatingadmissionpolicybindings/all`);
@@ -109,7 +113,11 @@ describe("extension servers", () => {
   const taking = (group: string, version: string) => ({
     metadata: { name: `${version}.${group}` },
     spec: {
-      ...{ group, version, groupPriorityMinimum: 1000, versionPriority: 15, insecureSkipTLSVerify: true },
+      group,
+      version,
+      groupPriorityMinimum: 1000,
+      versionPriority: 15,
+      insecureSkipTLSVerify: true,
       service: { name: "none", namespace: "default" },
     },
   });
@@ -151,7 +159,8 @@ describe("flow control", () => {
     ];
     const rule = { verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"], clusterScope: true };
     const spec = {
-      ...{ priorityLevelConfiguration: { name: "none" }, matchingPrecedence: 2 },
+      priorityLevelConfiguration: { name: "none" },
+      matchingPrecedence: 2,
       rules: [{ subjects, resourceRules: [rule], nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["*"] }] }],
     };
     await must(api, "POST", `${flows}/flowschemas`, { metadata: { name: "all" }, spec });
@@ -267,14 +276,19 @@ describe("deletions that never end", () => {
     await must(api, "POST", definitions, { metadata: { name: "things.example.com" }, spec });
     const { body } = await must(api, "GET", definition);
     const conditions = ["NamesAccepted", "Established"].map((type) => ({
-      ...{ type, status: "True", reason: "x", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" },
+      type,
+      status: "True",
+      reason: "x",
+      message: "",
+      lastTransitionTime: "2026-01-01T00:00:00Z",
     }));
     body.status = { ...body.status, conditions, acceptedNames: names, storedVersions: ["v1"] };
     await must(api, "PUT", `${definition}/status`, body);
     const things = (name: string) => `/apis/example.com/${name}/namespaces/default/things`;
     await must(api, "POST", things("v1"), { apiVersion: "example.com/v1", kind: "Thing", metadata: { name: "x" } });
     const conversion = {
-      ...{ strategy: "Webhook", webhook: { clientConfig: dead, conversionReviewVersions: ["v1"] } },
+      strategy: "Webhook",
+      webhook: { clientConfig: dead, conversionReviewVersions: ["v1"] },
     };
     await must(api, "PATCH", definition, { spec: { conversion } }, mergePatch);
     expect((await api.call("GET", things("v2"))).code).toBe(500);

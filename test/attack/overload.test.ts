@@ -61,7 +61,11 @@ const objects: readonly Attack[] = [
       `${core}/configmaps`,
       configMap("owners", {
         ownerReferences: Array.from({ length: 5_000 }, (_, index) => ({
-          ...{ apiVersion: "v1", kind: "Pod", name: `p${index}`, uid: `${index}`, controller: true },
+          apiVersion: "v1",
+          kind: "Pod",
+          name: `p${index}`,
+          uid: `${index}`,
+          controller: true,
         })),
       }),
     ),
@@ -123,7 +127,8 @@ const documents: readonly Attack[] = [
     "sends 20,000 objects in a batch",
     "editor",
     post("/apis/kubun.dev/v1alpha1/batch", {
-      ...{ apiVersion: "kubun.dev/v1alpha1", kind: "Batch" },
+      apiVersion: "kubun.dev/v1alpha1",
+      kind: "Batch",
       items: many(20_000, () => ({ method: "DELETE", path: `${core}/pods/none` })),
     }),
     [400, "at most"],

@@ -21,8 +21,12 @@ describe("a stolen kubelet", () => {
     const { ca } = await testPki();
     const client = await issue(ca, "kube-apiserver", []);
     const server = await issueCertificate(ca, {
-      ...{ commonName: "system:node:n1", dnsNames: ["n1", "localhost"], ipAddresses: ["127.0.0.1"] },
-      ...{ usages: ["server"], nowMs: Date.now(), validDays: 1 },
+      commonName: "system:node:n1",
+      dnsNames: ["n1", "localhost"],
+      ipAddresses: ["127.0.0.1"],
+      usages: ["server"],
+      nowMs: Date.now(),
+      validDays: 1,
     });
     const tls = { key: server.key, cert: server.certificate };
     kubelet = Bun.serve({ port: 0, tls, fetch: () => answer() });

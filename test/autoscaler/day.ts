@@ -43,7 +43,11 @@ export function simulateDay(seed: number, hours = 24): DayReport {
 class Day {
   readonly report: DayReport = {
     violations: { pendingTooLong: 0, idleTooLong: 0, brokenBudgets: 0, oscillations: 0 },
-    ...{ nodesMax: 0, created: 0, failed: 0, evictions: 0, longestWaitSeconds: 0 },
+    nodesMax: 0,
+    created: 0,
+    failed: 0,
+    evictions: 0,
+    longestWaitSeconds: 0,
   };
   seconds = 0;
   readonly #random: () => number;
@@ -76,8 +80,11 @@ class Day {
     this.#boot();
     this.#schedule();
     const facts = factsOf({
-      ...{ pools: this.#pools, nodes: [...this.#nodes.values()], pods: [...this.#pods.values()] },
-      ...{ outcomes: this.#outcomes, nowMs: startMs + this.seconds * 1000 },
+      pools: this.#pools,
+      nodes: [...this.#nodes.values()],
+      pods: [...this.#pods.values()],
+      outcomes: this.#outcomes,
+      nowMs: startMs + this.seconds * 1000,
     });
     const plan = planScaling(facts);
     this.#pools = this.#pools.map((each) => ({ ...each, status: statusAfter(each, plan.changes, facts) }));
@@ -121,7 +128,8 @@ class Day {
     if (pending.length === 0) return;
     const scheduler = whatIfOf(this.#nodes.values(), this.#pods.values());
     for (const each of pending) {
-      const [name, nodeName] = [each.metadata.name!, scheduler.place(each)];
+      const name = each.metadata.name!;
+      const nodeName = scheduler.place(each);
       const isReplacement = this.#replacements.delete(name);
       if (nodeName !== undefined) this.#pods.set(name, { ...each, spec: { ...each.spec!, nodeName }, status: {} });
       else if (isReplacement && this.#lastRise < this.seconds) this.report.violations.oscillations++;

@@ -11,7 +11,11 @@ export function pool(name: string, spec: Partial<NodePoolSpec> = {}, machines: r
   return {
     metadata: { name, generation: 1 },
     spec: {
-      ...{ minNodes: 0, maxNodes: 10, capacity: { cpu: 4, memory: "16Gi" }, price: 1, startTimeoutSeconds: 600 },
+      minNodes: 0,
+      maxNodes: 10,
+      capacity: { cpu: 4, memory: "16Gi" },
+      price: 1,
+      startTimeoutSeconds: 600,
       scaleDown: { idleSeconds: 300, cooldownSeconds: 300, belowPercent: 70 },
       provider: { command: { name: "cloud" } },
       ...spec,
@@ -21,7 +25,9 @@ export function pool(name: string, spec: Partial<NodePoolSpec> = {}, machines: r
 }
 
 export const machine = (name: string, state: Machine["state"] = "Running", ageSeconds = 0): Machine => ({
-  ...{ name, state, since: formatTime(startMs - ageSeconds * 1000) },
+  name,
+  state,
+  since: formatTime(startMs - ageSeconds * 1000),
 });
 
 export const node = (name: string, cpu: string | number = 4): Node => ({
@@ -45,8 +51,11 @@ export function pod(name: string, cpu: string, spec: Partial<Pod["spec"]> = {}, 
 }
 
 const listers = {
-  ...{ namespaceLabels: () => ({}), spreadSelector: () => undefined, budgets: () => [] },
-  ...{ storage: noStorage, devices: noDevices },
+  namespaceLabels: () => ({}),
+  spreadSelector: () => undefined,
+  budgets: () => [],
+  storage: noStorage,
+  devices: noDevices,
 };
 
 export const whatIfOf = (nodes: Iterable<Node>, pods: Iterable<Pod>): WhatIf => new WhatIf({ listers, nodes, pods });
@@ -58,7 +67,11 @@ export function factsOf(
 ): ScalingFacts {
   const { nodes = [], pods = [], ...others } = given;
   return {
-    ...{ pools: [], daemonSets: [], budgetsOf: () => [], nodesWithVolumes: new Set<string>(), outcomes: new Map() },
+    pools: [],
+    daemonSets: [],
+    budgetsOf: () => [],
+    nodesWithVolumes: new Set<string>(),
+    outcomes: new Map(),
     nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
     pending: pods.filter(({ spec }) => !spec?.nodeName),
     whatIf: whatIfOf(nodes, pods),

@@ -67,7 +67,8 @@ describe("scale-up", () => {
   test("says why no pool helps", () => {
     const plan = planScaling(factsOf({ pools: [pool("small"), pool("full", { maxNodes: 0 })], pods: pods(1, "5") }));
     expect([plan.changes, plan.unhelped.length, plan.obstacles]).toEqual([
-      ...[[], 1],
+      [],
+      1,
       ["small: the pod would not fit", "full: it has reached maxNodes (0)"],
     ]);
   });
@@ -97,7 +98,8 @@ describe("a provider", () => {
     const failing = { ...cheap(0), status: { ...cheap(0).status, failures: 2 } };
     const facts = factsOf({ pools: [failing], outcomes: refused });
     expect(statusAfter(failing, planScaling(facts).changes, facts)).toMatchObject({
-      ...{ failures: 3, retryTime: "2027-01-01T00:02:00Z" },
+      failures: 3,
+      retryTime: "2027-01-01T00:02:00Z",
       conditions: [{ type: "Ready", status: "False", reason: "ProviderFailed" }],
     });
   });
@@ -110,7 +112,9 @@ describe("scale-down", () => {
     metadata: { ...onM.metadata, annotations },
   });
   const given = (state: Parameters<typeof machine>[1], ageSeconds: number, more: Given = {}): Given => ({
-    ...{ pools: [pool("a", {}, [machine("m", state, ageSeconds)])], nodes: [node("m"), node("other")], pods: [onM] },
+    pools: [pool("a", {}, [machine("m", state, ageSeconds)])],
+    nodes: [node("m"), node("other")],
+    pods: [onM],
     ...more,
   });
   const cordoned: Node = { ...node("m"), spec: { unschedulable: true } };

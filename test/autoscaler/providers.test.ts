@@ -18,7 +18,9 @@ function start(provider: NodePoolSpec["provider"], script = "") {
   writeFileSync(program, `#!/bin/sh\n${script}`);
   chmodSync(program, 0o755);
   return {
-    ...{ folder, program, ...createProviders({ folder, server: "192.0.2.1:6443", agentCommand: [] }) },
+    folder,
+    program,
+    ...createProviders({ folder, server: "192.0.2.1:6443", agentCommand: [] }),
     member: { pool: pool("p", { provider, taints: [{ key: "gpu", effect: "NoSchedule" }] }), machine: machine("m") },
     read: (name: string) => readFileSync(join(folder, name), "utf8"),
   };
@@ -45,7 +47,8 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
   const received: unknown[] = [];
   const answers = [new Response(), new Response("quota", { status: 403 }), Response.redirect("/elsewhere", 307)];
   await using server = Bun.serve({
-    ...{ hostname: "127.0.0.1", port: 0 },
+    hostname: "127.0.0.1",
+    port: 0,
     async fetch(request) {
       received.push([request.headers.get("authorization"), await request.json()]);
       return answers.shift()!;

@@ -40,7 +40,9 @@ export class Machine {
       ...Object.entries(programs).map((pair) => pair.join("=")),
     ];
     this.#shell = Bun.spawn(["unshare", ...namespaces, "bash", ...script], {
-      ...{ stdin: "pipe", stdout: "pipe", stderr: "pipe" },
+      stdin: "pipe",
+      stdout: "pipe",
+      stderr: "pipe",
       env: { PATH: process.env.PATH },
     });
     this.#answers = this.#shell.stdout[Symbol.asyncIterator]();

@@ -171,17 +171,23 @@ describe.skipIf(obstacle !== undefined)("address pools", () => {
 });
 
 const pool = (name: string, ...addresses: readonly string[]) => ({
-  ...{ apiVersion: group, kind: "AddressPool", metadata: { name } },
+  apiVersion: group,
+  kind: "AddressPool",
+  metadata: { name },
   spec: { addresses },
 });
 
 const balancer = (name: string, spec: object) => ({
-  ...{ apiVersion: "v1", kind: "Service", metadata: { name } },
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name },
   spec: { type: "LoadBalancer", selector: { app: "web" }, ports: [{ port: 80, targetPort: 8080 }], ...spec },
 });
 
 const webServers = {
-  ...{ apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "web" } },
+  apiVersion: "apps/v1",
+  kind: "DaemonSet",
+  metadata: { name: "web" },
   spec: {
     selector: { matchLabels: { app: "web" } },
     template: {
@@ -189,7 +195,10 @@ const webServers = {
       spec: {
         containers: [
           {
-            ...{ name: "web", image: selfImage, args: ["hello"], imagePullPolicy: "IfNotPresent" },
+            name: "web",
+            image: selfImage,
+            args: ["hello"],
+            imagePullPolicy: "IfNotPresent",
             readinessProbe: { httpGet: { path: "/healthz", port: 8080 }, periodSeconds: 1 },
           },
         ],

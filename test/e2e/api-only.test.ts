@@ -71,10 +71,16 @@ describe.skipIf(obstacle !== undefined)("the API alone", () => {
       "listen-client-urls": "http://127.0.0.1:12379",
     });
     const apiServer = await start("kube-apiserver", `${server}/healthz`, {
-      ...{ "bind-address": "127.0.0.1", "secure-port": new URL(server).port, "etcd-servers": "http://127.0.0.1:12379" },
-      ...{ "authorization-mode": "RBAC", "disable-admission-plugins": "ServiceAccount" },
-      ...{ "cert-dir": folder, "client-ca-file": join(folder, "ca.crt"), "service-cluster-ip-range": "10.0.0.0/24" },
-      ...{ "service-account-issuer": server, "service-account-signing-key-file": join(folder, "sa.key") },
+      "bind-address": "127.0.0.1",
+      "secure-port": new URL(server).port,
+      "etcd-servers": "http://127.0.0.1:12379",
+      "authorization-mode": "RBAC",
+      "disable-admission-plugins": "ServiceAccount",
+      "cert-dir": folder,
+      "client-ca-file": join(folder, "ca.crt"),
+      "service-cluster-ip-range": "10.0.0.0/24",
+      "service-account-issuer": server,
+      "service-account-signing-key-file": join(folder, "sa.key"),
     });
     await expectApiAlone(kubeconfig);
     const own = await run([
@@ -110,7 +116,9 @@ async function writeCredentials(folder: string): Promise<string> {
     ...validity,
   });
   const files = {
-    ...{ "ca.crt": ca.certificate, "apiserver.crt": serving.certificate, "apiserver.key": serving.key },
+    "ca.crt": ca.certificate,
+    "apiserver.crt": serving.certificate,
+    "apiserver.key": serving.key,
     "sa.key": generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "pkcs8", format: "pem" }),
     kubeconfig: formatKubeconfig({ server, ca: ca.certificate, client, user: "admin", context: "envtest", others: [] }),
   };

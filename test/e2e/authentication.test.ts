@@ -85,10 +85,14 @@ describe.skipIf(obstacle !== undefined)("users and rights by configuration", () 
 
   test("a kubelet gets its certificate with a bootstrap token, and loses it with its Node", async () => {
     const secret = {
-      ...{ apiVersion: "v1", kind: "Secret", type: "bootstrap.kubernetes.io/token" },
+      apiVersion: "v1",
+      kind: "Secret",
+      type: "bootstrap.kubernetes.io/token",
       metadata: { name: "bootstrap-token-abcdef", namespace: "kube-system" },
       stringData: {
-        ...{ "token-id": "abcdef", "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true" },
+        "token-id": "abcdef",
+        "token-secret": "0123456789abcdef",
+        "usage-bootstrap-authentication": "true",
         "auth-extra-groups": "system:bootstrappers:machines",
       },
     };

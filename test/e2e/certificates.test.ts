@@ -17,7 +17,10 @@ interface List {
 }
 
 describe.skipIf(obstacle !== undefined)("certificates of a running cluster", () => {
-  const [first, second, third, worker] = [node(1), node(2), node(3), node(4)] as const;
+  const first = node(1);
+  const second = node(2);
+  const third = node(3);
+  const worker = node(4);
   const nodes = [first, second, third, worker];
   const read = (of: Cluster, file: string) => readFileSync(join(of.dataDirectory, "pki", file), "utf8");
   const list = async (of = first): Promise<List> => {

@@ -25,13 +25,17 @@ describe.skipIf(obstacle !== undefined || program === undefined)("containerd", (
   const untilReady = (pod: string) => cluster.must(["wait", `pod/${pod}`, "--for=condition=Ready", "--timeout=100s"]);
 
   const webPod = (name: string) => ({
-    ...{ apiVersion: "v1", kind: "Pod", metadata: { name, labels: { app: name } } },
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name, labels: { app: name } },
     spec: {
       terminationGracePeriodSeconds: 0,
       volumes: [{ name: "page", configMap: { name: "page" } }],
       containers: [
         {
-          ...{ name: "web", image, command: ["sh", "-c", "echo serving; exec httpd -f -p 8080 -h /www"] },
+          name: "web",
+          image,
+          command: ["sh", "-c", "echo serving; exec httpd -f -p 8080 -h /www"],
           volumeMounts: [{ name: "page", mountPath: "/www/index.html", subPath: "text" }],
           readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 30 },
         },

@@ -26,7 +26,8 @@ describe.skipIf(obstacle !== undefined)("encryption at rest", () => {
   test("no file of the server and no backup shows a Secret, and a restored cluster can read it", async () => {
     await node.ask(first, "POST", `${namespace}/secrets`, { metadata: { name: "s" }, data: { text: secretText } });
     const created = await node.ask(first, "POST", `${namespace}/configmaps`, {
-      ...{ metadata: { name: "c" }, data: { text: openText } },
+      metadata: { name: "c" },
+      data: { text: openText },
     });
     expect(created.code).toBe(201);
     const file = join(first.dataDirectory, "backups", "kubun-20260101T000000Z.db");

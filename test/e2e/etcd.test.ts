@@ -74,8 +74,11 @@ describe.skipIf(obstacle !== undefined || etcd === undefined)("an agent on an ex
     const credentials = ["--datastore-cafile", file("ca.pem"), "--datastore-certfile", file("client.pem")];
     cluster = new Cluster([
       ...withoutDataplane,
-      ...["--datastore-endpoint", server.endpoint],
-      ...[...credentials, "--datastore-keyfile", file("client.key")],
+      "--datastore-endpoint",
+      server.endpoint,
+      ...credentials,
+      "--datastore-keyfile",
+      file("client.key"),
     ]);
     await cluster.start();
   });

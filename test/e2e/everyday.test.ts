@@ -170,8 +170,11 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
   const shopPod = async () => (await must("get", "pods", "-l", "app=shop", "-o", "name")).trim().slice("pod/".length);
 
   test("cp copies a tree into a container and back, and port-forward serves it", async () => {
-    const [pod, source, back] = [await shopPod(), join(scratch, "tree"), join(scratch, "back")];
-    const [deep, content] = [`${"long".repeat(40)}/file`, crypto.getRandomValues(Buffer.alloc(3_000_000))];
+    const pod = await shopPod();
+    const source = join(scratch, "tree");
+    const back = join(scratch, "back");
+    const deep = `${"long".repeat(40)}/file`;
+    const content = crypto.getRandomValues(Buffer.alloc(3_000_000));
     mkdirSync(join(source, deep, ".."), { recursive: true });
     writeFileSync(join(source, deep), content, { mode: 0o755 });
     symlinkSync("/etc", join(source, "link"));
@@ -219,7 +222,9 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
   test("check asks the node, and support packs none of the planted secrets", async () => {
     const planted = (name: string) => `planted-${name}-7f3a`;
     const container = {
-      ...{ name: "c", image: busyboxImage, env: [{ name: "A", value: planted("env") }] },
+      name: "c",
+      image: busyboxImage,
+      env: [{ name: "A", value: planted("env") }],
       command: ["sh", "-c", `echo ${planted("command")}; echo made-$((6*7))-inside > /dev/termination-log; exit 1`],
     };
     const metadata = { name: "planted", annotations: { note: planted("annotation") } };
@@ -234,7 +239,8 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
       JSON.parse(await must("token", "create", "-o", "json")).token,
       (await cluster.must(["create", "token", "default"])).trim(),
     ];
-    const [log, archive] = [join(scratch, "other.log"), join(scratch, "support.tar.gz")];
+    const log = join(scratch, "other.log");
+    const archive = join(scratch, "support.tar.gz");
     const keys = [readFileSync(kubeconfig, "utf8"), readFileSync(join(cluster.dataDirectory, "pki", "ca.key"), "utf8")];
     writeFileSync(log, ["a line that stays", planted("secret"), planted("env"), ...tokens, ...keys].join("\n"));
 

@@ -62,7 +62,9 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
     const settings = { port: 8443, cert: own.certificate, key: own.key, clientCa };
     const script = readFileSync("test/extension/server.ts", "utf8");
     const container = {
-      ...{ name: "server", image: selfImage, command: ["/agent", "/scripts/server.ts"] },
+      name: "server",
+      image: selfImage,
+      command: ["/agent", "/scripts/server.ts"],
       env: [
         { name: "BUN_BE_BUN", value: "1" },
         { name: "EXTENSION", value: JSON.stringify(settings) },
@@ -73,11 +75,15 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
     return [
       { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "scripts" }, data: { "server.ts": script } },
       {
-        ...{ apiVersion: "v1", kind: "Pod", metadata: { name: "extension", labels: { app: "extension" } } },
+        apiVersion: "v1",
+        kind: "Pod",
+        metadata: { name: "extension", labels: { app: "extension" } },
         spec: { containers: [container], volumes: [{ name: "scripts", configMap: { name: "scripts" } }] },
       },
       {
-        ...{ apiVersion: "v1", kind: "Service", metadata: { name: "extension" } },
+        apiVersion: "v1",
+        kind: "Service",
+        metadata: { name: "extension" },
         spec: { selector: { app: "extension" }, ports: [{ port: 443, targetPort: 8443 }] },
       },
     ];
@@ -85,11 +91,14 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
 
   test("as a webhook that changes and refuses objects", async () => {
     await apply({
-      ...{ apiVersion: "admissionregistration.k8s.io/v1", kind: "MutatingWebhookConfiguration" },
+      apiVersion: "admissionregistration.k8s.io/v1",
+      kind: "MutatingWebhookConfiguration",
       metadata: { name: "extension" },
       webhooks: [
         {
-          ...{ name: "extension.example.com", sideEffects: "None", admissionReviewVersions: ["v1"] },
+          name: "extension.example.com",
+          sideEffects: "None",
+          admissionReviewVersions: ["v1"],
           clientConfig: {
             service: { namespace: "default", name: "extension", path: "/admission" },
             caBundle: btoa(ca.certificate),
@@ -116,11 +125,16 @@ describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s
 
   test("as the server of an API group", async () => {
     await apply({
-      ...{ apiVersion: "apiregistration.k8s.io/v1", kind: "APIService" },
+      apiVersion: "apiregistration.k8s.io/v1",
+      kind: "APIService",
       metadata: { name: "v1alpha1.wardle.example.com" },
       spec: {
-        ...{ group: "wardle.example.com", version: "v1alpha1", groupPriorityMinimum: 2000, versionPriority: 200 },
-        ...{ service: { namespace: "default", name: "extension" }, caBundle: btoa(ca.certificate) },
+        group: "wardle.example.com",
+        version: "v1alpha1",
+        groupPriorityMinimum: 2000,
+        versionPriority: 200,
+        service: { namespace: "default", name: "extension" },
+        caBundle: btoa(ca.certificate),
       },
     });
     await cluster.must([

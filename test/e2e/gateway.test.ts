@@ -126,7 +126,8 @@ describe.skipIf(obstacle !== undefined)("Gateways with addresses of their own", 
           const path = "jsonpath={.status.addresses[0].value}";
           return (await first.must(["get", "gateway", "public", "-n", namespace, "-o", path])) || undefined;
         });
-      const [own, other] = [await addressOf("default"), await addressOf("other")];
+      const own = await addressOf("default");
+      const other = await addressOf("other");
       expect([own, other].toSorted()).toEqual(["192.168.78.200", "192.168.78.201"]);
       const ask = (address: string) => statusOf("shop.example.com", "/", 80, address);
       await eventually("an answer", async () => (await ask(own)) === 200 || undefined);

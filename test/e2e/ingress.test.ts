@@ -122,7 +122,8 @@ describe.skipIf(obstacle !== undefined)("Ingress", () => {
     for (const commonName of ["first", "second"]) {
       const dnsNames = ["safe.test"];
       const pair = await issueCertificate(authority, { commonName, dnsNames, usages: ["server"], nowMs, validDays: 1 });
-      const [cert, key] = [join(folder, "tls.crt"), join(folder, "tls.key")];
+      const cert = join(folder, "tls.crt");
+      const key = join(folder, "tls.key");
       writeFileSync(cert, pair.certificate);
       writeFileSync(key, pair.key);
       const secret = ["create", "secret", "tls", "safe-tls", `--cert=${cert}`, `--key=${key}`];

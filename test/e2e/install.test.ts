@@ -71,7 +71,8 @@ describe.skipIf(booted === undefined)("a node as a service", () => {
       await machine.must("systemctl", "kill", "--kill-who=main", "--signal=KILL", "kubun");
       await eventually("the node runs again", () => agent("exec", "sleeper", "--", "true"), 120_000, 250);
 
-      const [pid, next] = [await mainPid(), join(folder, "next")];
+      const pid = await mainPid();
+      const next = join(folder, "next");
       copyFileSync(agentPath, next);
       appendFileSync(next, "next");
       await eventually("the node is ready", () => agent("upgrade", next, "--dry-run"), 120_000, 250);
@@ -135,6 +136,8 @@ describe.skipIf(booted === undefined)("a node as a service", () => {
 });
 
 const pod = {
-  ...{ apiVersion: "v1", kind: "Pod", metadata: { name: "sleeper" } },
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name: "sleeper" },
   spec: { containers: [{ name: "sleeper", image: busyboxImage, command: ["sleep", "3600"] }] },
 };

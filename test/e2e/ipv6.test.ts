@@ -143,7 +143,9 @@ describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters]
   test("a NetworkPolicy binds every family", async () => {
     const [client, web] = await Promise.all([ipsOf("client"), ipsOf("web")]);
     const allow = (from: object) => ({
-      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "web" } },
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: "web" },
       spec: { podSelector: { matchLabels: { app: "web" } }, ingress: [{ from: [from] }] },
     });
     await apply(allow({ ipBlock: { cidr: "::/0", except: [`${client.at(-1)}/128`] } }));
@@ -181,14 +183,18 @@ printf '%s\\n' '#!/bin/sh' 'printf "Content-Type: text/plain\\r\\n\\r\\n$REMOTE_
 chmod +x cgi-bin/who; exec httpd -f -p 8080`;
 
 const pod = (name: string, nodeName: string) => ({
-  ...{ apiVersion: "v1", kind: "Pod", metadata: { name, labels: { app: name } } },
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name, labels: { app: name } },
   spec: {
     nodeName,
     // On a busy machine a node may count as lost for a moment.
     tolerations: [{ operator: "Exists" }],
     containers: [
       {
-        ...{ name, image: busyboxImage, command: ["sh", "-c", serveClientAddress] },
+        name,
+        image: busyboxImage,
+        command: ["sh", "-c", serveClientAddress],
         readinessProbe: { httpGet: { port: 8080 }, periodSeconds: 1, timeoutSeconds: 10 },
       },
     ],
@@ -196,7 +202,9 @@ const pod = (name: string, nodeName: string) => ({
 });
 
 const service = (name: string, spec: object) => ({
-  ...{ apiVersion: "v1", kind: "Service", metadata: { name } },
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name },
   spec: {
     ipFamilyPolicy: "PreferDualStack",
     selector: { app: "web" },
@@ -206,6 +214,8 @@ const service = (name: string, spec: object) => ({
 });
 
 const ingress = {
-  ...{ apiVersion: "networking.k8s.io/v1", kind: "Ingress", metadata: { name: "web" } },
+  apiVersion: "networking.k8s.io/v1",
+  kind: "Ingress",
+  metadata: { name: "web" },
   spec: { ingressClassName: "kubun", defaultBackend: { service: { name: "web", port: { number: 80 } } } },
 };

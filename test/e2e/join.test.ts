@@ -339,7 +339,8 @@ describe.skipIf(obstacle !== undefined)("a joining node", () => {
   });
 
   test("leaves: its pods move, its vote goes to another server, its Node is deleted", async () => {
-    const [second, third] = [node(8), node(9)];
+    const second = node(8);
+    const third = node(9);
     const secret = await token(cluster, "--uses", "2");
     await second.join("127.0.0.1", secret);
     await third.join("127.0.0.1", secret);

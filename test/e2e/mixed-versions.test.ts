@@ -78,7 +78,8 @@ describe.skipIf(previous === undefined)("a cluster of two versions", () => {
     const founder = add(previous!);
     await founder.start();
     const token = async (...flags: string[]) => (await founder.cli(["token", "create", ...flags])).stdout.trim();
-    const [ofServers, ofWorkers] = [await token("--uses", "2"), await token("--role", "worker")];
+    const ofServers = await token("--uses", "2");
+    const ofWorkers = await token("--role", "worker");
     await add(agentPath, simulated).join("127.0.0.1", ofServers);
     await add(previous!, simulated).join("127.0.0.2", ofServers);
     await add(agentPath, simulated).join("127.0.0.1", ofWorkers);

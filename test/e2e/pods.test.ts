@@ -9,7 +9,9 @@ import { busyboxImage, importBusybox } from "./images.ts";
 
 const podOf = (name: string, container: object = {}) =>
   JSON.stringify({
-    ...{ apiVersion: "v1", kind: "Pod", metadata: { name } },
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name },
     spec: {
       terminationGracePeriodSeconds: 1,
       containers: [{ name: "app", image: busyboxImage, command: ["sleep", "3600"], ...container }],

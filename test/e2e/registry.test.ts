@@ -105,8 +105,13 @@ configs: { "127.0.0.1:5002": { auth: { username: ${user}, password: ${password} 
       return /Failed to pull image.*no basic auth credentials/is.test(events);
     });
     await cluster.must([
-      ...["create", "secret", "docker-registry", "pull", "--docker-server=127.0.0.1:5001"],
-      ...[`--docker-username=${user}`, `--docker-password=${password}`],
+      "create",
+      "secret",
+      "docker-registry",
+      "pull",
+      "--docker-server=127.0.0.1:5001",
+      `--docker-username=${user}`,
+      `--docker-password=${password}`,
     ]);
     const stdin = pod("let-in", image, { imagePullSecrets: [{ name: "pull" }] });
     await cluster.must(["create", "-f", "-"], { stdin });

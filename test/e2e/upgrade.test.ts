@@ -32,7 +32,8 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
     const folder = testFolder();
     segment = new Segment(4);
     for (const { name, inside } of segment.machines) {
-      const [program, config] = [join(folder, name, "agent"), join(folder, name, "config.yaml")];
+      const program = join(folder, name, "agent");
+      const config = join(folder, name, "config.yaml");
       mkdirSync(dirname(program));
       copyFileSync(agentPath, program);
       writeFileSync(config, "");
@@ -49,7 +50,8 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
 
     await first().start();
     const token = async (...flags: string[]) => (await first().cli(["token", "create", ...flags])).stdout.trim();
-    const [ofServers, ofWorkers] = [await token("--uses", "2"), await token("--role", "worker")];
+    const ofServers = await token("--uses", "2");
+    const ofWorkers = await token("--role", "worker");
     const peer = segment.machines[0]!.address;
     await Promise.all(nodes.slice(1).map((node, at) => node.join(peer, at < 2 ? ofServers : ofWorkers)));
     await Promise.all(nodes.map(importBusybox));
@@ -102,7 +104,10 @@ describe.skipIf(obstacle !== undefined)("agent upgrade", () => {
     const { code, stdout } = await upgrade(release, "--dry-run");
     expect({ code, stdout }).toMatchObject({ code: 0, stdout: expect.stringContaining(sha256.new) });
     expect([...stdout.matchAll(/^m\d +(\w+)/gm)].map(([, role]) => role)).toEqual([
-      ...["server", "server", "leader", "worker"],
+      "server",
+      "server",
+      "leader",
+      "worker",
     ]);
     expect((await upgrade(release, "--sha256", sha256.old)).stderr).toContain("it is damaged, or another file");
     expect((await status()).upgrade).toBeUndefined();

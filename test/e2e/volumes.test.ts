@@ -12,7 +12,9 @@ import { Cluster, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
 const claim = (name: string, spec: object = {}) => ({
-  ...{ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name } },
+  apiVersion: "v1",
+  kind: "PersistentVolumeClaim",
+  metadata: { name },
   spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "10Mi" } }, ...spec },
 });
 
@@ -21,7 +23,9 @@ const pod = (
   volume: object,
   container: object = { volumeMounts: [{ name: "v", mountPath: "/data" }] },
 ) => ({
-  ...{ apiVersion: "v1", kind: "Pod", metadata: { name } },
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name },
   spec: {
     terminationGracePeriodSeconds: 0,
     volumes: [{ name: "v", ...volume }],
@@ -33,7 +37,9 @@ const of = (claimName: string) => ({ persistentVolumeClaim: { claimName } });
 
 const disk = (name: string, volumeMode = "Filesystem") => [
   {
-    ...{ apiVersion: "v1", kind: "PersistentVolume", metadata: { name } },
+    apiVersion: "v1",
+    kind: "PersistentVolume",
+    metadata: { name },
     spec: {
       accessModes: ["ReadWriteOnce"],
       capacity: { storage: "10Mi" },
@@ -45,7 +51,8 @@ const disk = (name: string, volumeMode = "Filesystem") => [
 ];
 
 describe.skipIf(obstacle !== undefined)("volumes", () => {
-  const [root, disks] = [testFolder(), testFolder()];
+  const root = testFolder();
+  const disks = testFolder();
   const driver = new TestCsiDriver();
   const ends: (() => unknown)[] = [];
   let cluster: Cluster;

@@ -90,12 +90,19 @@ describe.skipIf(obstacle !== undefined)("workload", () => {
       { name: "scratch", emptyDir: {} },
     ];
     const pod = {
-      ...{ apiVersion: "v1", kind: "Pod", metadata: { name: "own-users" } },
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "own-users" },
       spec: {
-        ...{ hostUsers: false, restartPolicy: "Never", securityContext: { fsGroup: 2000 }, volumes },
+        hostUsers: false,
+        restartPolicy: "Never",
+        securityContext: { fsGroup: 2000 },
+        volumes,
         containers: [
           {
-            ...{ name: "main", image: busyboxImage, command: ["sh", "-c", script] },
+            name: "main",
+            image: busyboxImage,
+            command: ["sh", "-c", script],
             env: [{ name: "ACCOUNT", value: "/var/run/secrets/kubernetes.io/serviceaccount" }],
             volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
           },

@@ -56,7 +56,9 @@ const toObject = (flunder: Flunder) => ({ apiVersion, kind: "Flunder", ...flunde
 function table(items: readonly Flunder[]) {
   const column = (name: string) => ({ name, type: "string", format: "", description: name, priority: 0 });
   return {
-    ...{ kind: "Table", apiVersion: "meta.k8s.io/v1", metadata: { resourceVersion: String(revision) } },
+    kind: "Table",
+    apiVersion: "meta.k8s.io/v1",
+    metadata: { resourceVersion: String(revision) },
     columnDefinitions: [{ ...column("Name"), format: "name" }, column("Reference")],
     rows: items.map((each) => ({
       cells: [each.metadata.name, each.spec?.reference ?? ""],
@@ -70,7 +72,11 @@ function table(items: readonly Flunder[]) {
 const resources = {
   [apiVersion]: [
     {
-      ...{ name: "flunders", singularName: "flunder", namespaced: true, kind: "Flunder", shortNames: ["fl"] },
+      name: "flunders",
+      singularName: "flunder",
+      namespaced: true,
+      kind: "Flunder",
+      shortNames: ["fl"],
       verbs: ["create", "delete", "get", "list", "watch"],
     },
     { name: "flunders/echo", singularName: "", namespaced: true, kind: "Flunder", verbs: ["get"] },
@@ -115,21 +121,27 @@ const documents: Readonly<Record<string, unknown>> = {
   ),
   "/openapi/v3": { paths: { [`apis/${apiVersion}`]: { serverRelativeURL: `/openapi/v3/apis/${apiVersion}?hash=1` } } },
   [`/openapi/v3/apis/${apiVersion}`]: {
-    ...{ openapi: "3.0.0", info },
+    openapi: "3.0.0",
+    info,
     paths: { [`${root}/flunders`]: operation(`#/components/schemas/${schemaName}`) },
     components: { schemas: { [schemaName]: flunderSchema } },
   },
   "/openapi/v2": {
-    ...{ swagger: "2.0", info },
+    swagger: "2.0",
+    info,
     paths: { [`${root}/flunders`]: operation(`#/definitions/${schemaName}`), "/other": {} },
     definitions: { [schemaName]: flunderSchema },
   },
   "/apis/metrics.k8s.io/v1beta1/nodes": {
-    ...{ kind: "NodeMetricsList", apiVersion: "metrics.k8s.io/v1beta1", metadata: {} },
+    kind: "NodeMetricsList",
+    apiVersion: "metrics.k8s.io/v1beta1",
+    metadata: {},
     items: [
       {
         metadata: { name: "node-1" },
-        ...{ timestamp: "2026-01-01T00:00:00Z", window: "10s", usage: { cpu: "250m", memory: "512Mi" } },
+        timestamp: "2026-01-01T00:00:00Z",
+        window: "10s",
+        usage: { cpu: "250m", memory: "512Mi" },
       },
     ],
   },
@@ -146,7 +158,9 @@ function userOf({ socket, headersDistinct }: IncomingMessage): User | undefined 
     .filter(([name]) => name.startsWith(prefix))
     .map(([name, values = []]) => [decodeURIComponent(name.slice(prefix.length)), values] as const);
   return {
-    ...{ user, uid: headersDistinct["x-remote-uid"]?.[0], groups: headersDistinct["x-remote-group"] ?? [] },
+    user,
+    uid: headersDistinct["x-remote-uid"]?.[0],
+    groups: headersDistinct["x-remote-group"] ?? [],
     extra: Object.fromEntries(extra),
   };
 }

@@ -29,10 +29,12 @@ export class MemberCluster implements AsyncDisposable {
     const members = ids.map(async (memberId, i) => {
       const origin = { clusterId: "test", memberId, founders };
       return new MemberProcess({
-        ...{ directory: join(directory, `member-${memberId}`), origin },
+        directory: join(directory, `member-${memberId}`),
+        origin,
         tls: await peerTls({ clusterId: "test", memberId }),
         isThreaded: options.isThreaded ?? true,
-        ...{ peerPort: ports[i]!, apiPort: ports[options.count + i]! },
+        peerPort: ports[i]!,
+        apiPort: ports[options.count + i]!,
         ...(options.snapshotLogBytes === undefined ? {} : { snapshotLogBytes: options.snapshotLogBytes }),
       });
     });

@@ -104,8 +104,17 @@ export interface Counts {
 }
 
 export const noCounts = (): Counts => ({
-  ...{ commits: 0, leaders: 0, crashes: 0, snapshots: 0, brokenSnapshots: 0, reads: 0 },
-  ...{ forgotten: 0, changes: 0, jointChanges: 0, transfers: 0, copies: 0 },
+  commits: 0,
+  leaders: 0,
+  crashes: 0,
+  snapshots: 0,
+  brokenSnapshots: 0,
+  reads: 0,
+  forgotten: 0,
+  changes: 0,
+  jointChanges: 0,
+  transfers: 0,
+  copies: 0,
 });
 
 const idMax = 8;

@@ -121,7 +121,8 @@ export function compare(example: Case): Difference | undefined {
     const decision = fast.engine.decide(fast.cluster.podInfo(asked), { seed });
     const planned = plan(plain.cluster.podInfo(asked), plain, { seed });
     inBoth((cluster) => cluster.unnominate(asked.metadata.uid!));
-    const [expected, actual] = [comparable(planned), comparable(decision)];
+    const expected = comparable(planned);
+    const actual = comparable(decision);
     const isSame = JSON.stringify(expected) === JSON.stringify(actual);
     return isSame ? { decision } : { decision, difference: { asked, expected, actual } };
   }

@@ -40,7 +40,10 @@ export class ClusterLife {
       [jobImage]: (pod) => ({ ...well(pod), runMs: 3_000, exitCode: troubled(pod).exitCode ?? 0 }),
     };
     const hollow = startHollowNodes({
-      ...{ world, client: client(), heartbeats: client(), heartbeatMs },
+      world,
+      client: client(),
+      heartbeats: client(),
+      heartbeatMs,
       nodes: names.map((name) => ({ name, resources: nodeResources })),
       lifeOf: (pod) => (lives[pod.spec!.containers[0]!.image!] ?? well)(pod),
     });

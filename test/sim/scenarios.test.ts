@@ -35,7 +35,10 @@ const scenarios: readonly Scenario[] = [
   {
     name: "crashes while snapshots are made and the log is cut",
     world: {
-      ...{ size: 3, snapshotLogBytes: 1_000, segmentSizeBytes: 2_000, thinkMs: 20 },
+      size: 3,
+      snapshotLogBytes: 1_000,
+      segmentSizeBytes: 2_000,
+      thinkMs: 20,
       disk: { crashChance: 0.01 },
       faults: { crashAtPointEverySeconds: 1 },
     },
@@ -59,7 +62,11 @@ const scenarios: readonly Scenario[] = [
   {
     name: "snapshots that follow each other, fail, are installed and sent again",
     world: {
-      ...{ size: 5, snapshotLogBytes: 1_000, keepRevisions: 10, thinkMs: 20, clients: 5 },
+      size: 5,
+      snapshotLogBytes: 1_000,
+      keepRevisions: 10,
+      thinkMs: 20,
+      clients: 5,
       network: { breakSnapshotChance: 0.3, lossChance: 0.05 },
       faults: { partitionEverySeconds: 2, crashEverySeconds: 2, membershipEverySeconds: 4 },
     },
@@ -79,10 +86,18 @@ const scenarios: readonly Scenario[] = [
   {
     name: "nothing is lost by one disk at a time that loses what it had confirmed",
     world: {
-      ...{ size: 3, thinkMs: 20, clients: 6, recoveryTicks: Number.POSITIVE_INFINITY, isCoreHealedOnly: false },
+      size: 3,
+      thinkMs: 20,
+      clients: 6,
+      recoveryTicks: Number.POSITIVE_INFINITY,
+      isCoreHealedOnly: false,
       faults: {
-        ...{ forgetEverySeconds: 1, crashEverySeconds: 4, partitionEverySeconds: 3, electionEverySeconds: 5 },
-        ...{ membershipEverySeconds: 0, damageEverySeconds: 0 },
+        forgetEverySeconds: 1,
+        crashEverySeconds: 4,
+        partitionEverySeconds: 3,
+        electionEverySeconds: 5,
+        membershipEverySeconds: 0,
+        damageEverySeconds: 0,
       },
     },
     met: { "forgetful disk": 8, writes: 500 },
@@ -90,12 +105,25 @@ const scenarios: readonly Scenario[] = [
   {
     name: "what a disk has lost is reported while its leader lives",
     world: {
-      ...{ size: 3, thinkMs: 20, clients: 6, recoveryTicks: Number.POSITIVE_INFINITY, isCoreHealedOnly: false },
+      size: 3,
+      thinkMs: 20,
+      clients: 6,
+      recoveryTicks: Number.POSITIVE_INFINITY,
+      isCoreHealedOnly: false,
       disk: { failChance: 0, crashChance: 0 },
       faults: {
-        ...{ forgetEverySeconds: 1, crashEverySeconds: 0, crashAtPointEverySeconds: 0, partitionEverySeconds: 0 },
-        ...{ electionEverySeconds: 0, newLeaderCrashChance: 0, transferEverySeconds: 0, pauseEverySeconds: 0 },
-        ...{ membershipEverySeconds: 0, damageEverySeconds: 0, fullDiskEverySeconds: 0, hangingDiskEverySeconds: 0 },
+        forgetEverySeconds: 1,
+        crashEverySeconds: 0,
+        crashAtPointEverySeconds: 0,
+        partitionEverySeconds: 0,
+        electionEverySeconds: 0,
+        newLeaderCrashChance: 0,
+        transferEverySeconds: 0,
+        pauseEverySeconds: 0,
+        membershipEverySeconds: 0,
+        damageEverySeconds: 0,
+        fullDiskEverySeconds: 0,
+        hangingDiskEverySeconds: 0,
       },
     },
     met: { "forgetful disk": 10, "reported losses": 4, writes: 2_000 },
@@ -118,7 +146,9 @@ const scenarios: readonly Scenario[] = [
   {
     name: "no stale read because of a late answer to an earlier request",
     world: {
-      ...{ size: 3, thinkMs: 20, clients: 6 },
+      size: 3,
+      thinkMs: 20,
+      clients: 6,
       network: { lateChance: 0.3, lateMs: 2_000, doubleChance: 0.2, lossChance: 0.05 },
       faults: { crashEverySeconds: 2 },
     },
@@ -127,7 +157,9 @@ const scenarios: readonly Scenario[] = [
   {
     name: "leases outlive leaders and never run out early",
     world: {
-      ...{ size: 3, leaseholders: 6, clockDriftMax: 0.2 },
+      size: 3,
+      leaseholders: 6,
+      clockDriftMax: 0.2,
       faults: { transferEverySeconds: 2, pauseEverySeconds: 4, clockJumpEverySeconds: 1, electionEverySeconds: 5 },
     },
     met: { leases: 60, "at leaseExpired": 10, terms: 20, "clock jump": 20 },
@@ -140,12 +172,21 @@ const scenarios: readonly Scenario[] = [
   {
     name: "no former leader tells members that they were removed",
     world: {
-      ...{ size: 3, isCoreHealedOnly: false, thinkMs: 500, clients: 2 },
+      size: 3,
+      isCoreHealedOnly: false,
+      thinkMs: 500,
+      clients: 2,
       network: { delayMs: 1, lossChance: 0 },
       disk: { syncMs: 1, failChance: 0, crashChance: 0 },
       faults: {
-        ...{ crashEverySeconds: 0, crashAtPointEverySeconds: 0, newLeaderCrashChance: 0, damageEverySeconds: 0 },
-        ...{ pauseEverySeconds: 1, membershipEverySeconds: 0.5, transferEverySeconds: 0.7, partitionEverySeconds: 5 },
+        crashEverySeconds: 0,
+        crashAtPointEverySeconds: 0,
+        newLeaderCrashChance: 0,
+        damageEverySeconds: 0,
+        pauseEverySeconds: 1,
+        membershipEverySeconds: 0.5,
+        transferEverySeconds: 0.7,
+        partitionEverySeconds: 5,
       },
     },
     seeds: [1018, 1019, 1020, 1021, 1022],
@@ -169,7 +210,10 @@ test.each(scenarios)(
 
 function withOverrides(profile: Profile, { network, disk, faults, ...rest }: Overrides): Profile {
   return {
-    ...{ ...profile, recoveryTicks: 30, ...rest, paddingBytes: 0 },
+    ...profile,
+    recoveryTicks: 30,
+    ...rest,
+    paddingBytes: 0,
     network: { ...profile.network, ...network },
     disk: { ...profile.disk, ...disk },
     faults: { ...profile.faults, forgetEverySeconds: 0, ...faults },

@@ -33,16 +33,29 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
   // Runs without events would prove nothing.
   const count = (name: string): number => Number(new RegExp(`^ +${name} +(\\d+)$`, "m").exec(output)?.[1] ?? 0);
   const leastPerSeed = {
-    ...{ writes: 50, reads: 20, revisions: 50, told: 50, terms: 1.5, sent: 500 },
-    ...{ lost: 10, doubled: 10, blocked: 1, unknown: 0.5, leases: 0.5, streams: 0.05 },
-    ...{ crash: 0.3, pause: 0.05, partition: 0.05, damage: 0.02, membership: 0.05, transfer: 0.05 },
-    ...{
-      "full disk": 0.05,
-      "clock jump": 0.1,
-      "ends: fatal": 0.02,
-      "at snapshotReceived": 0.05,
-      "at afterInstall": 0.05,
-    },
+    writes: 50,
+    reads: 20,
+    revisions: 50,
+    told: 50,
+    terms: 1.5,
+    sent: 500,
+    lost: 10,
+    doubled: 10,
+    blocked: 1,
+    unknown: 0.5,
+    leases: 0.5,
+    streams: 0.05,
+    crash: 0.3,
+    pause: 0.05,
+    partition: 0.05,
+    damage: 0.02,
+    membership: 0.05,
+    transfer: 0.05,
+    "full disk": 0.05,
+    "clock jump": 0.1,
+    "ends: fatal": 0.02,
+    "at snapshotReceived": 0.05,
+    "at afterInstall": 0.05,
   };
   const tooFew = Object.entries(leastPerSeed).filter(([name, least]) => count(name) < least * seeds);
   expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${least * seeds}`)).toEqual([]);

@@ -87,7 +87,8 @@ export class TestCsiDriver {
       always(getInfo, () => ({ type: "CSIPlugin", name: driverName, supportedVersions: ["1.0.0"] })),
       always(notifyRegistrationStatus, ({ error }) => (this.registrations.push(error), {})),
       always(nodeService.getInfo, () => ({
-        ...{ nodeId: "machine-7", maxVolumesPerNode: 16 },
+        nodeId: "machine-7",
+        maxVolumesPerNode: 16,
         topology: { segments: [{ key: "example.com/zone", value: this.zone }] },
       })),
       always(nodeService.getCapabilities, () => ({

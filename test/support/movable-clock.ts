@@ -21,7 +21,9 @@ export class MovableClock {
     "env",
     `LD_PRELOAD=${cachedTool("faketime")}`,
     `FAKETIME_TIMESTAMP_FILE=${this.#path}`,
-    ...["FAKETIME_CACHE_DURATION=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"],
+    "FAKETIME_CACHE_DURATION=1",
+    "FAKETIME_DONT_FAKE_MONOTONIC=1",
+    "NO_FAKE_STAT=1",
     ...command,
   ];
 }

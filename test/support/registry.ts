@@ -44,8 +44,12 @@ export function buildImage(
   tars: readonly Bytes[],
   compress: (tar: Bytes) => Bytes = (tar) => Bun.gzipSync(tar),
   run: object = {
-    ...{ Entrypoint: ["/bin/app"], Cmd: ["serve"], Env: ["A=b"] },
-    ...{ WorkingDir: "/srv", User: "app", StopSignal: "SIGINT" },
+    Entrypoint: ["/bin/app"],
+    Cmd: ["serve"],
+    Env: ["A=b"],
+    WorkingDir: "/srv",
+    User: "app",
+    StopSignal: "SIGINT",
     ExposedPorts: { "9000/tcp": {}, "53/udp": {}, "80": {}, "99999/tcp": {} },
   },
 ): BuiltImage {

@@ -19,7 +19,8 @@ export function judge(filter: Uint8Array, { number, arch = 0xc000003e, args = []
   let accumulator = 0;
   for (let index = 0; index * 8 < filter.byteLength; index++) {
     const code = view.getUint16(index * 8, true);
-    const [jumpTrue, jumpFalse] = [view.getUint8(index * 8 + 2), view.getUint8(index * 8 + 3)];
+    const jumpTrue = view.getUint8(index * 8 + 2);
+    const jumpFalse = view.getUint8(index * 8 + 3);
     const k = view.getUint32(index * 8 + 4, true);
     if (code === 0x20) accumulator = data.getUint32(k, true);
     else if (code === 0x54) accumulator = (accumulator & k) >>> 0;

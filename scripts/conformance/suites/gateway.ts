@@ -23,8 +23,10 @@ export const gateway: Suite = {
       await mustRun([...kubectl, "create", "-f", "-"], { stdin: JSON.stringify(pool) });
       await mustRun([...kubectl, "wait", "--for=create", "--for=condition=Accepted", "gatewayclass/kubun"]);
       const flags = [
-        ...["-gateway-class=kubun", "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC"],
-        ...["-test.v", `-test.run=TestConformance/(${focus})`],
+        "-gateway-class=kubun",
+        "-conformance-profiles=GATEWAY-HTTP,GATEWAY-GRPC",
+        "-test.v",
+        `-test.run=TestConformance/(${focus})`,
         ...(skip === undefined ? [] : [`-test.skip=TestConformance/(${skip})`]),
       ];
       const isSuccess = await runProgram("gateway.test", flags, run);

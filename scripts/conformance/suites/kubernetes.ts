@@ -15,7 +15,11 @@ export const kubernetes: Suite = {
 
 async function runSpecs({ focus, skip, labels }: Selection, run: Run): Promise<Outcome> {
   const ginkgoFlags = [
-    ...[`--procs=${run.procs}`, "--timeout=24h", "--no-color", "-v", "--silence-skips"],
+    `--procs=${run.procs}`,
+    "--timeout=24h",
+    "--no-color",
+    "-v",
+    "--silence-skips",
     ...focus.map((pattern) => `--focus=${pattern}`),
     ...skip.map((pattern) => `--skip=${pattern}`),
     `--label-filter=${labels.map((query) => `(${query})`).join(" && ")}`,

@@ -117,7 +117,9 @@ describe("custom resources", () => {
   const any: Type = { ...text, scalar: "any" };
   const fieldOf = (key: string, type: Type, more: Partial<Field> = {}): Field => ({
     ...typeOf("core/v1.PodSpec").field("hostname")!,
-    ...{ name: key, type, pointer: true },
+    name: key,
+    type,
+    pointer: true,
     ...more,
   });
   const structOf = (fields: readonly Field[], rest?: Type) =>

@@ -111,7 +111,8 @@ const orderedBy = ["operation", "time", "manager", "apiVersion", "subresource"] 
 
 function compareOwners(a: Owner, b: Owner): number {
   for (const each of orderedBy) {
-    const [left = "", right = ""] = [a[each], b[each]];
+    const left = a[each] ?? "";
+    const right = b[each] ?? "";
     if (left !== right) return left < right ? -1 : 1;
   }
   return 0;
@@ -125,7 +126,8 @@ export function capUpdaters(owners: Owners): Owners {
   const updaters = [...owners.values()].filter(({ operation }) => operation === "Update");
   if (updaters.length <= updatersMax) return owners;
   updaters.sort((a, b) => {
-    const [left = "", right = ""] = [a.time, b.time];
+    const left = a.time ?? "";
+    const right = b.time ?? "";
     if (left !== right) return left < right ? -1 : 1;
     return idOf(a) < idOf(b) ? -1 : 1;
   });

@@ -49,7 +49,8 @@ export function sortElements(elements: readonly PathElement[]): readonly PathEle
 }
 
 function compareElements(a: PathElement, b: PathElement): number {
-  const [left, right] = [a[0]!, b[0]!];
+  const left = a[0]!;
+  const right = b[0]!;
   if (left !== right) return "fkv".indexOf(left) - "fkv".indexOf(right);
   if (left === "f") return compareText(a, b);
   return left === "k" ? compareEntries(entries.get(a), entries.get(b)) : compareValues(valueOf(a), valueOf(b));
@@ -74,7 +75,8 @@ function compareValues(a: unknown, b: unknown): number {
 
 function compareEntries(a: Entries, b: Entries): number {
   for (let at = 0; at < a.length; at++) {
-    const [mine, other] = [a[at]!, b[at]];
+    const mine = a[at]!;
+    const other = b[at];
     if (other === undefined) return 1;
     const order = compareText(mine[0], other[0]) || compareValues(mine[1], other[1]);
     if (order !== 0) return order;

@@ -164,7 +164,11 @@ interface Reference<T> {
 }
 
 const reference = <T>(kind: string, plural: string, version = "v1"): Reference<T> => ({
-  ...{ group: gatewayGroup, version, kind, plural, namespaced: kind !== "GatewayClass" },
+  group: gatewayGroup,
+  version,
+  kind,
+  plural,
+  namespaced: kind !== "GatewayClass",
 });
 
 export const gatewayResources = {
@@ -192,7 +196,9 @@ export function gatewayDefinitions(): readonly CustomResourceDefinition[] {
     return {
       metadata: { name: `${name}.${gatewayGroup}`, annotations },
       spec: {
-        ...{ group: gatewayGroup, names, scope },
+        group: gatewayGroup,
+        names,
+        scope,
         versions: versions.map((each) => ({ ...each, schema: { openAPIV3Schema: schema } })),
       },
     };

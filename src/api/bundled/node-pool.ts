@@ -109,7 +109,9 @@ const scaleDown = object({
   idleSeconds: described("A node is removed when it has not been needed for so long.", { ...count, default: 300 }),
   cooldownSeconds: described("No node is removed so soon after one was added.", { ...count, default: 300 }),
   belowPercent: described("Pods are moved only from nodes of which less CPU and memory is requested.", {
-    ...{ ...count, maximum: 100, default: 70 },
+    ...count,
+    maximum: 100,
+    default: 70,
   }),
 });
 
@@ -118,26 +120,35 @@ const spec = object(
     minNodes: { ...count, default: 0 },
     maxNodes: { ...count, maximum: 1000 },
     capacity: described("What a node offers to pods: cpu, memory, and other resources.", {
-      ...{ ...mapOf(amount), required: ["cpu", "memory"] },
+      ...mapOf(amount),
+      required: ["cpu", "memory"],
     }),
     labels: mapOf(labelValue),
     taints: listOf(object({ key: labelKey, value: labelValue, effect }, ["key", "effect"])),
     price: described("Of one node, in any unit. The pool with the lowest price for each pod grows.", {
-      ...{ type: "number", minimum: 0, default: 1 },
+      type: "number",
+      minimum: 0,
+      default: 1,
     }),
     startTimeoutSeconds: described("A machine whose node is not ready for so long is deleted.", {
-      ...{ ...count, minimum: 10, default: 600 },
+      ...count,
+      minimum: 10,
+      default: 600,
     }),
     scaleDown: { ...scaleDown, default: {} },
     provider: described("What creates and deletes the machines. Exactly one.", {
-      ...{ ...provider, minProperties: 1, maxProperties: 1 },
+      ...provider,
+      minProperties: 1,
+      maxProperties: 1,
     }),
   },
   ["maxNodes", "capacity", "provider"],
 );
 
 const machine = object({ name: text, state: { ...text, enum: [...machineStates] }, since: text, host: text }, [
-  ...["name", "state", "since"],
+  "name",
+  "state",
+  "since",
 ]);
 
 export const { reference: nodePools, definition: nodePoolDefinition } = defineOwnKind<NodePool>({
@@ -158,7 +169,13 @@ export const { reference: nodePools, definition: nodePoolDefinition } = defineOw
     ],
   },
   status: object({
-    ...{ observedGeneration: count, nodes: count, machines: listOf(machine), allocatable: mapOf(text) },
-    ...{ failures: count, retryTime: text, lastScaleUpTime: text, conditions },
+    observedGeneration: count,
+    nodes: count,
+    machines: listOf(machine),
+    allocatable: mapOf(text),
+    failures: count,
+    retryTime: text,
+    lastScaleUpTime: text,
+    conditions,
   }),
 });

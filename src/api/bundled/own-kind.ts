@@ -35,7 +35,10 @@ export function defineOwnKind<T extends KubeObject>(options: OwnKindOptions): Ow
   const { kind, plural, shortNames, namespaced, description, columns, spec, status } = options;
   const names = { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List` };
   const served = {
-    ...{ name: version, served: true, storage: true, ...(status && { subresources: { status: {} } }) },
+    name: version,
+    served: true,
+    storage: true,
+    ...(status && { subresources: { status: {} } }),
     additionalPrinterColumns: [...columns, { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" }],
     schema: { openAPIV3Schema: { ...object({ spec, ...(status && { status }) }, ["spec"]), description } },
   };

@@ -57,8 +57,13 @@ export const sumOfTraffic = (a: TrafficCounts, b: Partial<TrafficCounts>): Traff
 const count = { type: "integer", minimum: 0 };
 const report = object(
   {
-    ...{ time: { ...text, maxLength: 40 }, periodMs: { ...count, minimum: 1 } },
-    ...{ requests: count, responses: count, errors: count, newResponses: count, newErrors: count },
+    time: { ...text, maxLength: 40 },
+    periodMs: { ...count, minimum: 1 },
+    requests: count,
+    responses: count,
+    errors: count,
+    newResponses: count,
+    newErrors: count,
   },
   ["time", "periodMs", "requests", "responses", "errors", "newResponses", "newErrors"],
 );

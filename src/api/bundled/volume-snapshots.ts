@@ -51,7 +51,11 @@ export interface VolumeSnapshotClass extends KubeObject {
 }
 
 const reference = <T>(kind: string, plural: string) => ({
-  ...{ group: snapshotGroup, version: "v1", kind, plural, namespaced: kind === "VolumeSnapshot" },
+  group: snapshotGroup,
+  version: "v1",
+  kind,
+  plural,
+  namespaced: kind === "VolumeSnapshot",
   ...({} as { readonly object?: T }),
 });
 
@@ -102,7 +106,9 @@ function snapshotDefinition(): CustomResourceDefinition {
   const source = oneOf("persistentVolumeClaimName", "volumeSnapshotContentName");
   const status = object({
     ...texts("boundVolumeSnapshotContentName", "volumeGroupSnapshotName"),
-    ...{ creationTime: time, readyToUse: boolean, error },
+    creationTime: time,
+    readyToUse: boolean,
+    error,
     restoreSize: { "x-kubernetes-int-or-string": true },
   });
   return definitionOf(snapshotResources.snapshots, {
@@ -131,11 +137,17 @@ function contentDefinition(): CustomResourceDefinition {
       source: oneOf("snapshotHandle", "volumeHandle"),
       volumeSnapshotRef: { ...object(referenceFields, "name", "namespace"), "x-kubernetes-map-type": "atomic" },
     },
-    ...["deletionPolicy", "driver", "source", "volumeSnapshotRef"],
+    "deletionPolicy",
+    "driver",
+    "source",
+    "volumeSnapshotRef",
   );
   const status = object({
     ...texts("snapshotHandle", "volumeGroupSnapshotHandle"),
-    ...{ creationTime: int64, readyToUse: boolean, restoreSize: { ...int64, minimum: 0 }, error },
+    creationTime: int64,
+    readyToUse: boolean,
+    restoreSize: { ...int64, minimum: 0 },
+    error,
   });
   return definitionOf(snapshotResources.contents, {
     shortNames: ["vsc", "vscs"],
@@ -176,7 +188,9 @@ function definitionOf(
       scope: namespaced ? "Namespaced" : "Cluster",
       versions: [
         {
-          ...{ name: "v1", served: true, storage: true },
+          name: "v1",
+          served: true,
+          storage: true,
           ...(schema.properties?.["status"] ? { subresources: { status: {} } } : {}),
           additionalPrinterColumns: all.map(([name, type, jsonPath]) => ({ name, type, jsonPath })),
           schema: { openAPIV3Schema: { ...schema, description } },

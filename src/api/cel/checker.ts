@@ -127,7 +127,8 @@ class Checker {
         return this.#call(expr);
       case "conditional": {
         const condition = this.#check(expr.condition);
-        const [yes, no] = [this.#check(expr.yes), this.#check(expr.no)];
+        const yes = this.#check(expr.yes);
+        const no = this.#check(expr.no);
         const fits = isAssignable(boolType, condition, new Map()) && isAssignable(yes, no, new Map());
         return fits ? joinTypes(yes, no) : this.#noOverload(expr.at, "_?_:_", undefined, [condition, yes, no]);
       }

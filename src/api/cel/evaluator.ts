@@ -58,7 +58,9 @@ class Planner {
       case "call":
         return this.#call(expr);
       case "conditional": {
-        const [condition, yes, no] = [this.plan(expr.condition), this.plan(expr.yes), this.plan(expr.no)];
+        const condition = this.plan(expr.condition);
+        const yes = this.plan(expr.yes);
+        const no = this.plan(expr.no);
         return (frame) => (asBool(condition(frame)) ? yes(frame) : no(frame));
       }
       case "logical":
@@ -142,7 +144,8 @@ class Planner {
     const target = this.plan(expr.target);
     const args = expr.args.map((arg) => this.plan(arg));
     const slot = this.#checked.slots.get(expr)!;
-    const [first, last = first] = [args[0]!, args[1]];
+    const first = args[0]!;
+    const last = args[1] ?? first;
     const isPair = expr.names.length === 2;
 
     /**

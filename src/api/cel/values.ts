@@ -209,8 +209,10 @@ function compareStrings(a: string, b: string): number {
   let index = 0;
   while (index < length && a.charCodeAt(index) === b.charCodeAt(index)) index++;
   if (index === length) return a.length - b.length;
-  const [unitA, unitB] = [a.charCodeAt(index), b.charCodeAt(index)];
-  const [surrogateA, surrogateB] = [isSurrogate(unitA), isSurrogate(unitB)];
+  const unitA = a.charCodeAt(index);
+  const unitB = b.charCodeAt(index);
+  const surrogateA = isSurrogate(unitA);
+  const surrogateB = isSurrogate(unitB);
   if (surrogateA !== surrogateB) return surrogateA ? 1 : -1;
   return unitA - unitB;
 }

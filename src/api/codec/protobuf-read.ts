@@ -26,7 +26,9 @@ export function readEnvelope(bytes: Uint8Array): Envelope {
     );
   }
   const reader = new WireReader(bytes.subarray(MAGIC.length));
-  let [apiVersion, kind, encoding] = ["", "", ""];
+  let apiVersion = "";
+  let kind = "";
+  let encoding = "";
   let raw = new Uint8Array(0) as Uint8Array;
   reader.fields((number, wireType) => {
     if (wireType !== LENGTH) reader.skip(wireType);
@@ -281,7 +283,8 @@ function formatDuration(nanos: number): string {
   if (rest < 1e6) return `${sign}${rest / 1e3}µs`;
   if (rest < 1e9) return `${sign}${rest / 1e6}ms`;
   const seconds = rest / 1e9;
-  const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60];
+  const hours = Math.floor(seconds / 3600);
+  const minutes = Math.floor(seconds / 60) % 60;
   const text = `${Number((seconds % 60).toFixed(9))}s`;
   if (hours > 0) return `${sign}${hours}h${minutes}m${text}`;
   return minutes > 0 ? `${sign}${minutes}m${text}` : `${sign}${text}`;

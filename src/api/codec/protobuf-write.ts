@@ -231,7 +231,8 @@ function unset(number: number, type: Type): Uint8Array {
  */
 function byBytes(a: string, b: string): number {
   if (!SURROGATES.test(a) && !SURROGATES.test(b)) return a < b ? -1 : 1;
-  const [left, right] = [[...a], [...b]];
+  const left = [...a];
+  const right = [...b];
   for (let index = 0; index < Math.min(left.length, right.length); index++) {
     const difference = left[index]!.codePointAt(0)! - right[index]!.codePointAt(0)!;
     if (difference !== 0) return difference;

@@ -74,7 +74,8 @@ function accepted(original: KubeObject, converted: unknown, apiVersion: string):
     ["namespace", "namespace"],
     ["uid", "UID"],
   ] as const) {
-    const [before = "", after = ""] = [original.metadata[field], metadata[field]];
+    const { [field]: before = "" } = original.metadata;
+    const { [field]: after = "" } = metadata;
     if (before !== after) throw new Error(`must have the same ${name}: ${before} != ${String(after)}`);
   }
   return { ...converted, metadata: metadataOf(original, metadata) };

@@ -126,7 +126,8 @@ describe("properties", () => {
   test("sums, differences and order are consistent", () => {
     fc.assert(
       fc.property(sample, sample, (one, two) => {
-        const [a, b] = [parseQuantity(textOf(one)), parseQuantity(textOf(two))];
+        const a = parseQuantity(textOf(one));
+        const b = parseQuantity(textOf(two));
         expect(compareQuantities(subtractQuantities(addQuantities(a, b), b), a)).toBe(0);
         const difference = subtractQuantities(a, b).nanos;
         expect(compareQuantities(a, b)).toBe(difference < 0n ? -1 : difference > 0n ? 1 : 0);

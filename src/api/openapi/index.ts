@@ -156,7 +156,8 @@ function hashOf({ resources, discovery }: Contents, version: string): string {
   const facts = resources.map(factsOf);
   facts.push(...discovery.map(({ path }) => path));
   const common = `${FORMAT} ${version} ${sourcesHash()}`;
-  const [forward, backward] = [fnv1a32(`${common} ${facts.join()}`), fnv1a32(`${facts.toReversed().join()} ${common}`)];
+  const forward = fnv1a32(`${common} ${facts.join()}`);
+  const backward = fnv1a32(`${facts.toReversed().join()} ${common}`);
   return [forward, backward].map((each) => each.toString(16).padStart(8, "0").toUpperCase()).join("");
 }
 

@@ -174,8 +174,11 @@ class OperationBuilder {
     if (verbs.includes("patch")) {
       const body = { types: this.#patchTypes, schema: this.#schemas.patch() };
       operations.patch = this.#operation({
-        ...{ ...write, parameters: patchParameters },
-        ...{ verb: "patch", action: "patch", body },
+        ...write,
+        parameters: patchParameters,
+        verb: "patch",
+        action: "patch",
+        body,
       });
     }
     return operations;

@@ -243,7 +243,8 @@ const customName = ({ group, version, kind }: GroupVersionKind): string =>
 /** The component name of a type, from its package upstream: `core/v1.Pod` → `io.k8s.api.core.v1.Pod` */
 export function componentName(typeName: string): string {
   const dot = typeName.indexOf(".");
-  const [home, kind] = [typeName.slice(0, dot), typeName.slice(dot + 1)];
+  const home = typeName.slice(0, dot);
+  const kind = typeName.slice(dot + 1);
   return `${HOMES[home] ?? `io.k8s.api.${home.replace("/", ".")}`}.${kind}`;
 }
 

@@ -79,7 +79,8 @@ test("applies patches that another implementation created", () => {
   const json = fc.object({ maxDepth: 3, values: [fc.string(), fc.integer(), fc.boolean(), fc.constant(null)] });
   fc.assert(
     fc.property(json, json, (before, after) => {
-      const [left, right] = [JSON.parse(JSON.stringify(before)), JSON.parse(JSON.stringify(after))] as unknown[];
+      const left: unknown = JSON.parse(JSON.stringify(before));
+      const right: unknown = JSON.parse(JSON.stringify(after));
       expect(apply(left, ...createPatch(left, right))).toEqual(right as object);
     }),
     { numRuns: 300 },

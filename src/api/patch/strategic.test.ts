@@ -186,7 +186,8 @@ describe("creating patches", () => {
   test("two-way: applying the difference gives the other object", () => {
     fc.assert(
       fc.property(spec, spec, (left, right) => {
-        const [original, modified] = [cloneJson(left) as JsonObject, cloneJson(right) as JsonObject];
+        const original = cloneJson(left) as JsonObject;
+        const modified = cloneJson(right) as JsonObject;
         const patch = threeWayPatch({ original, modified, current: original }, podSpec);
         expect(patched(original, patch)).toEqual(modified);
       }),

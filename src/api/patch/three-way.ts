@@ -22,7 +22,9 @@ export interface ThreeWayInput {
 export function threeWayPatch({ original, modified, current }: ThreeWayInput, type: Type | undefined): JsonObject {
   const patch: JsonObject = {};
   for (const key in modified) {
-    const [ours, theirs, before] = [modified[key], getKey(current, key), getKey(original, key)];
+    const ours = modified[key];
+    const theirs = getKey(current, key);
+    const before = getKey(original, key);
     if (isUnset(ours)) {
       // An explicit null deletes the field even if `original` does not have it.
       if (ours === null && !isUnset(theirs)) setKey(patch, key, null);
@@ -88,7 +90,9 @@ function objectListPatch(
 ): void {
   const index = (list: readonly JsonObject[]): Map<string, JsonObject> =>
     new Map(list.map((each) => [JSON.stringify(each[mergeKey]), each]));
-  const [before, ours, theirs] = [index(original), index(modified), index(current)];
+  const before = index(original);
+  const ours = index(modified);
+  const theirs = index(current);
   if (ours.size !== modified.length || theirs.size !== current.length) {
     // The key is not unique, e.g. two ports with one number. Merging by it would lose elements.
     if (!equalJson(modified, current)) setKey(patch, key, [{ [PATCH]: "replace" }, ...cloneJson(modified)]);

@@ -21,16 +21,19 @@ export function applyTypedJsonPatch(
 
 /** Follows the JSON pointer through structs and lists, as far as the document has them. */
 function addEmptyStructs(document: unknown, root: StructType, pointer: string): void {
-  let [value, type]: [unknown, Type] = [document, root];
+  let value: unknown = document;
+  let type: Type = root;
   for (const key of pointer.split("/").slice(1)) {
     if (type.kind === "list" && Array.isArray(value)) {
-      [value, type] = [value.at(Number(key)), type.element];
+      value = value.at(Number(key));
+      type = type.element;
       continue;
     }
     if (type.kind !== "struct" || !isJsonObject(value)) return;
     const field = type.field(key);
     if (field === undefined) return;
     if (field.type.kind === "struct" && !field.pointer && getKey(value, key) === undefined) setKey(value, key, {});
-    [value, type] = [getKey(value, key), field.type];
+    value = getKey(value, key);
+    type = field.type;
   }
 }

@@ -49,7 +49,11 @@ const crashing = { ...waiting("CrashLoopBackOff"), ...ended(1, "Error") };
 const node = (...conditions: object[]) => ({ metadata: { name: "n1" }, status: { conditions } });
 const event = (uid: string, reason: string, secondsAgo = 5, type = "Warning") => ({
   ...meta("event"),
-  ...{ involvedObject: { uid }, type, reason, message: `${reason} of ${uid}`, lastTimestamp: ago(secondsAgo) },
+  involvedObject: { uid },
+  type,
+  reason,
+  message: `${reason} of ${uid}`,
+  lastTimestamp: ago(secondsAgo),
 });
 const service = (spec: object) => ({ ...meta("web"), spec });
 const ingress = (metadata: object = {}, tls: object[] = []) => ({

@@ -5,7 +5,8 @@ import type { Route } from "./route.ts";
 import { type RoutedRequest, RouteTable } from "./table.ts";
 
 const path = (text: string, service: string, pathType = "Prefix"): HTTPIngressPath => ({
-  ...{ path: text, pathType },
+  path: text,
+  pathType,
   backend: { service: { name: service, port: { number: 80 } } },
 });
 const ingress = (key: string, spec: IngressSpec, created = "2026-01-01T00:00:00Z"): Ingress => {
@@ -34,18 +35,14 @@ describe("which Service gets a request", () => {
       }),
     );
     const table: readonly (readonly [string, string])[] = [
-      ...([
-        ["/", "root"],
-        ["/ab", "root"],
-        ["/a", "exact"],
-        ["/a/", "a"],
-        ["/a/c", "a"],
-        ["/a/b", "b"],
-      ] as const),
-      ...([
-        ["/a/b/", "b"],
-        ["/a/bc", "a"],
-      ] as const),
+      ["/", "root"],
+      ["/ab", "root"],
+      ["/a", "exact"],
+      ["/a/", "a"],
+      ["/a/c", "a"],
+      ["/a/b", "b"],
+      ["/a/b/", "b"],
+      ["/a/bc", "a"],
     ];
     for (const [asked, service] of table) expect([asked, ask("h", asked)]).toEqual([asked, service]);
   });
@@ -65,7 +62,10 @@ describe("which Service gets a request", () => {
 
 describe("routes with further conditions", () => {
   const route = (service: string, conditions: Partial<Route>): Route => ({
-    ...{ owner: "", host: "", path: { type: "prefix", value: "/" }, needsTls: false },
+    owner: "",
+    host: "",
+    path: { type: "prefix", value: "/" },
+    needsTls: false,
     backends: [{ namespace: "n", service, port: 80, weight: 1 }],
     ...conditions,
   });
@@ -150,7 +150,8 @@ test("annotations for all rules of an Ingress", () => {
   };
   expect(plan({ "kubun.dev/timeout": "1m30s", "kubun.dev/rewrite-prefix": "/" })).toEqual([90_000, "/", []]);
   expect(plan({ "kubun.dev/timeout": "-1s", "kubun.dev/rewrite-prefix": "/a b" })).toEqual([
-    ...[undefined, undefined],
+    undefined,
+    undefined,
     ["kubun.dev/timeout is not a duration like 30s: -1s", "kubun.dev/rewrite-prefix is not a path: /a b"],
   ]);
 });

@@ -5,7 +5,8 @@ import type { Ingress, IngressClass } from "../types/networking.v1.ts";
 import { RoutingSource } from "./source.ts";
 
 test("subscribers learn only of changes that can concern the plan", () => {
-  const [ingresses, services] = [new MemoryInformer<Ingress>(), new MemoryInformer<Service>()];
+  const ingresses = new MemoryInformer<Ingress>();
+  const services = new MemoryInformer<Service>();
   const source = new RoutingSource({ ingresses, services, classes: new MemoryInformer<IngressClass>() });
   const calls = { plain: 0, withStatus: 0 };
   source.subscribe(() => calls.plain++);

@@ -79,7 +79,12 @@ function attributesOf({ verb, of }: AuthorizationQuery): Attributes {
   const { group, resource, subresource, namespace, name, fieldSelector } = of;
   const fields = fieldSelector === "" ? undefined : equalitiesOf(fieldSelector);
   return {
-    ...{ type: "resource", verb, group, namespace, name, fieldSelector },
+    type: "resource",
+    verb,
+    group,
+    namespace,
+    name,
+    fieldSelector,
     resource: subresource === "" ? resource : `${resource}/${subresource}`,
     ...(fields ? { fields } : {}),
   };

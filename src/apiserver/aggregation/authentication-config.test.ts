@@ -2,7 +2,9 @@ import { expect, test } from "bun:test";
 import { withAuthentication } from "./authentication-config.ts";
 
 const pem = (text: string): string => `-----BEGIN CERTIFICATE-----\n${text}\n-----END CERTIFICATE-----\n`;
-const [own, next, foreign] = [pem("own"), pem("next"), pem("foreign")];
+const own = pem("own");
+const next = pem("next");
+const foreign = pem("foreign");
 const frontProxy = { clientCa: own, ca: own, cert: "", key: "", name: "proxy" };
 const trusted = (data: Record<string, string>) => data["requestheader-client-ca-file"];
 

@@ -44,7 +44,14 @@ export function createAggregation(of: {
   return {
     aggregator: new Aggregator(remotes, extensions, documents),
     apiServices: new ApiServiceController({
-      ...{ world, registry, versions, cache, definition, services, backends, extensions },
+      world,
+      registry,
+      versions,
+      cache,
+      definition,
+      services,
+      backends,
+      extensions,
     }),
     publishAuthenticationConfig() {
       if (frontProxy === undefined) return () => {};

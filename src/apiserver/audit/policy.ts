@@ -63,8 +63,13 @@ export const policyKind: ConfigurationKind<Policy> = configurationKind<Policy>({
           required: ["level"],
           properties: {
             level: { type: "string", enum: [...levels] },
-            ...{ users: texts, userGroups: texts, verbs: texts, namespaces: texts, nonResourceURLs: texts },
-            ...{ omitStages, omitManagedFields },
+            users: texts,
+            userGroups: texts,
+            verbs: texts,
+            namespaces: texts,
+            nonResourceURLs: texts,
+            omitStages,
+            omitManagedFields,
             resources: {
               type: "array",
               items: {

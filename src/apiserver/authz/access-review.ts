@@ -19,7 +19,8 @@ export function reviewSpec({ username, uid, groups, extra }: UserInfo, attribute
     ...(attributes.type === "path"
       ? { nonResourceAttributes: { path: attributes.path, verb: attributes.verb } }
       : { resourceAttributes: resourceAttributes(attributes) }),
-    ...{ user: username, groups: [...groups] },
+    user: username,
+    groups: [...groups],
     ...(extra ? { extra: Object.fromEntries(Object.entries(extra).map(([key, values]) => [key, [...values]])) } : {}),
     ...(uid ? { uid } : {}),
   };
@@ -54,8 +55,13 @@ const fieldRequirement = ({ field, operator, value }: FieldSelector[number]) => 
 });
 
 const labelOperators: Readonly<Record<string, string>> = {
-  ...{ "=": "In", "==": "In", in: "In" },
-  ...{ "!=": "NotIn", notin: "NotIn", exists: "Exists", "!": "DoesNotExist" },
+  "=": "In",
+  "==": "In",
+  in: "In",
+  "!=": "NotIn",
+  notin: "NotIn",
+  exists: "Exists",
+  "!": "DoesNotExist",
 };
 
 function labelRequirement({ key, operator, values }: Selector[number]) {
@@ -78,12 +84,21 @@ const selector = objectType("kubernetes.SelectorAttributes", {
 /** The type of `request`, which is the spec of a SubjectAccessReview. */
 export const reviewType = objectType("kubernetes.SubjectAccessReviewSpec", {
   resourceAttributes: objectType("kubernetes.ResourceAttributes", {
-    ...{ namespace: stringType, verb: stringType, group: stringType, version: stringType },
-    ...{ resource: stringType, subresource: stringType, name: stringType },
-    ...{ fieldSelector: selector, labelSelector: selector },
+    namespace: stringType,
+    verb: stringType,
+    group: stringType,
+    version: stringType,
+    resource: stringType,
+    subresource: stringType,
+    name: stringType,
+    fieldSelector: selector,
+    labelSelector: selector,
   }),
   nonResourceAttributes: objectType("kubernetes.NonResourceAttributes", { path: stringType, verb: stringType }),
-  ...{ user: stringType, groups: strings, extra: mapType(stringType, strings), uid: stringType },
+  user: stringType,
+  groups: strings,
+  extra: mapType(stringType, strings),
+  uid: stringType,
 });
 
 export const conditionEnvironment: Environment = {

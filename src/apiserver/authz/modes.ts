@@ -29,7 +29,10 @@ export function modesFor(
 const isOwnPath = (path: string): boolean => /^\/(kubun\/v1|healthz|livez|readyz)(\/|$)/.test(path);
 
 const components: ReadonlySet<string> = new Set([
-  ...["system:kube-controller-manager", "system:kube-scheduler", "system:kube-proxy", "system:dns"],
+  "system:kube-controller-manager",
+  "system:kube-scheduler",
+  "system:kube-proxy",
+  "system:dns",
   // The API servers themselves, towards kubelets.
   "kube-apiserver",
 ]);

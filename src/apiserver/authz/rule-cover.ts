@@ -32,7 +32,8 @@ function covers(
   const [verb = ""] = verbs;
   const path = nonResourceURLs?.[0];
   if (path !== undefined) return matchesPath(owned, verb, path);
-  const [group = "", resource = ""] = [apiGroups?.[0], resources?.[0]];
+  const group = apiGroups?.[0] ?? "";
+  const resource = resources?.[0] ?? "";
   return matchesResource(owned, { verb, group, resource }) && allowsName(owned, resourceNames?.[0] ?? "");
 }
 

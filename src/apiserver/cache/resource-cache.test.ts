@@ -69,7 +69,8 @@ describe("a watcher with a trigger", () => {
 
   test("on a node gets the events of pods that come, change and leave", () => {
     const scene = new Scene();
-    const [mine, other] = [scene.watch(onNode("n1")), scene.watch(onNode("n2"))];
+    const mine = scene.watch(onNode("n1"));
+    const other = scene.watch(onNode("n2"));
     scene.put("a");
     scene.put("a", "n1");
     scene.put("a", "n1");

@@ -21,13 +21,17 @@ const deflatedBytesMin = 16 * 1024;
  */
 export function gzipStream(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
   const reader = source.getReader();
-  let [checksum, size] = [0, 0];
+  let checksum = 0;
+  let size = 0;
   let isCancelled = false;
   return new ReadableStream({
     start: (controller) => controller.enqueue(header),
     async pull(controller) {
       const { value: chunk } = await reader.read();
-      if (chunk !== undefined) [checksum, size] = [crc32(chunk, checksum), size + chunk.length];
+      if (chunk !== undefined) {
+        checksum = crc32(chunk, checksum);
+        size = size + chunk.length;
+      }
       const bytes = chunk === undefined ? ending(checksum, size) : await blocksOf(chunk);
       if (isCancelled) return;
       controller.enqueue(bytes);

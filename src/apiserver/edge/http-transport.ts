@@ -65,7 +65,10 @@ export const httpTransport: Transport = {
   send(request) {
     const { target, query, method, headers, body, trust, signal } = request;
     const options: RequestOptions = {
-      ...{ ...placeOf(request), method, signal, path: `${target.path || "/"}${query}` },
+      ...placeOf(request),
+      method,
+      signal,
+      path: `${target.path || "/"}${query}`,
       // As in Go, each certificate of a bundle is trusted, also one that is no root. envtest sends the server's own.
       ...(trust?.caBundle ? { allowPartialTrustChain: true } : {}),
       ...(trust ? { agent, ...tlsOf(trust) } : { agent: plainAgent }),

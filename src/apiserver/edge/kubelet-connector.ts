@@ -18,7 +18,9 @@ export function createKubeletConnector(tls: KubeletConnectorOptions): KubeletCon
     // another kubelet, and read the answer.
     request: (target, path, init) =>
       fetch(`https://${hostOf(target)}${path}`, {
-        ...{ ...init, timeout: false, redirect: "manual" },
+        ...init,
+        timeout: false,
+        redirect: "manual",
         tls: { ca: tls.ca, cert: tls.cert, key: tls.key, serverName: target.nodeName },
       } as RequestInit),
     upgrade(target, path, headers) {

@@ -49,7 +49,9 @@ function load({ privateKeyPem, publicKeyPem, otherKeyPems }: ServiceAccountKeys)
   const first = verifier(createPublicKey(publicKeyPem));
   const verifying = [first, ...(otherKeyPems ?? []).map((pem) => verifier(createPublicKey(pem)))];
   return {
-    ...{ privateKeyPem, otherKeyPems, verifying },
+    privateKeyPem,
+    otherKeyPems,
+    verifying,
     signing: { ...first, sign: (data) => sign("sha256", data, optionsOf(privateKey)) },
     publicJwks: verifying.map(({ jwk }) => jwk),
   };
@@ -65,7 +67,8 @@ function verifier(publicKey: KeyObject): Key {
     .update(publicKey.export({ type: "spki", format: "der" }))
     .digest("base64url");
   return {
-    ...{ algorithm, keyId },
+    algorithm,
+    keyId,
     jwk: { use: "sig", kid: keyId, alg: algorithm, ...publicKey.export({ format: "jwk" }) },
     verify: (data, signature) => verify("sha256", data, optionsOf(publicKey), signature),
   };

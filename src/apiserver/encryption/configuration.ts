@@ -130,7 +130,8 @@ export function groupResourceOf(name: string): GroupResource {
 
 function covers(wide: string, narrow: string): boolean {
   if (wide === narrow) return true;
-  const [a, b] = [groupResourceOf(wide), groupResourceOf(narrow)];
+  const a = groupResourceOf(wide);
+  const b = groupResourceOf(narrow);
   return a.resource === "*" && (a.group === "*" || a.group === b.group);
 }
 

@@ -102,7 +102,9 @@ export class EncryptionSettings {
     await Promise.all(kms.map((each) => each.start()));
     const former = this.#kms;
     this.#world.clock.after(retireMs, () => former.forEach((each) => each.close()));
-    [this.#text, this.#rules, this.#kms] = [text, rules, kms];
+    this.#text = text;
+    this.#rules = rules;
+    this.#kms = kms;
     this.#onChange();
   }
 

@@ -225,7 +225,8 @@ describe("flow control", () => {
     const { control } = start();
     void fill(control);
     const account = (name: string) => user(`system:serviceaccount:team:${name}`);
-    const [first, second] = [ask(control, user("modest")), ask(control, user("modest"))];
+    const first = ask(control, user("modest"));
+    const second = ask(control, user("modest"));
     expect([first, second].map((seat) => seat instanceof Promise)).toEqual([false, true]);
     (first as Seat).leave();
     (await second).leave();

@@ -161,8 +161,14 @@ export class FlowControl {
       if (level === undefined) {
         const queues = this.#queuesFor(config, undefined);
         this.#levels.set(name, {
-          ...{ config, seats, queues, executing: 0, clients: new Map(), extra: 0 },
-          ...{ dispatched: 0, rejected: 0 },
+          config,
+          seats,
+          queues,
+          executing: 0,
+          clients: new Map(),
+          extra: 0,
+          dispatched: 0,
+          rejected: 0,
         });
       } else {
         const queues = this.#queuesFor(config, level.queues);

@@ -42,7 +42,8 @@ function requestOf({ url, trust, serverName, token }: ReviewServer, review: obje
   return {
     ...place,
     target: { ...target, serverName: serverName ?? target.serverName },
-    ...{ method: "POST", trust },
+    method: "POST",
+    trust,
     headers: [...jsonHeaders, ...credentials],
     body: JSON.stringify(review),
   };

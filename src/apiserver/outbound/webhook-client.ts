@@ -30,8 +30,13 @@ export class WebhookClient {
     const answer = await exchange(this.#world, this.#transport, {
       target: targetOf(clientConfig),
       addresses: () => addressesOf(clientConfig, this.#backends),
-      ...{ method: "POST", query: timeoutQuery(timeoutMs), headers: jsonHeaders, body: JSON.stringify(body) },
-      ...{ trust: { caBundle: clientConfig.caBundle }, timeoutMs, signal },
+      method: "POST",
+      query: timeoutQuery(timeoutMs),
+      headers: jsonHeaders,
+      body: JSON.stringify(body),
+      trust: { caBundle: clientConfig.caBundle },
+      timeoutMs,
+      signal,
     });
     return parseAnswer(answer);
   }

@@ -40,7 +40,8 @@ export function withoutOwners<T extends { readonly metadata?: DeepReadonly<KubeO
 
 /** Equal but for times in managedFields: such a change is not written. */
 export function isUnchanged(next: KubeObject, old: KubeObject): boolean {
-  const [after, before] = [next.metadata.managedFields, old.metadata.managedFields];
+  const after = next.metadata.managedFields;
+  const before = old.metadata.managedFields;
   if (after === before) return equalJson(next, old);
   const withoutTimes = (entries: typeof after) => entries?.map((entry) => ({ ...entry, time: undefined }));
   return equalJson(withoutTimes(after), withoutTimes(before)) && equalJson(withoutOwners(next), withoutOwners(old));

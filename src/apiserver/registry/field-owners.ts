@@ -125,7 +125,8 @@ class ServedVersions implements ApplyVersions {
 
   /** A promise where a webhook converts. */
   convert = ({ object, from, to }: Conversion): JsonObject | Promise<JsonObject> => {
-    const [source, target] = [this.#definitionOf(from)!, this.#definitionOf(to)!];
+    const source = this.#definitionOf(from)!;
+    const target = this.#definitionOf(to)!;
     const decoded = decodeMerged(object, typeOf(source.type));
     if (target.custom === undefined) {
       return asJson(this.#versions.fromStored(target, this.#versions.toStored(source, decoded)));

@@ -48,7 +48,8 @@ test("an array of definitions is replaced only if it changes", () => {
 
 test("`whenGone` is called after the definition is gone", () => {
   const versions = catalogue();
-  const [first, second] = [define("a.example", "ants"), define("a.example", "ants", "v2")];
+  const first = define("a.example", "ants");
+  const second = define("a.example", "ants", "v2");
   versions.replace("a", [first, second]);
   const heard: unknown[] = [];
   const note = (name: string) => () => heard.push([name, names(versions.groups.get("a.example") ?? [])]);

@@ -34,12 +34,18 @@ const sumOf = (usages: readonly Record<string, string>[], resource: string): num
   usages.reduce((sum, usage) => sum + Number.parseInt(usage[resource]!, 10), 0);
 
 export const nodeMetrics = defineResource<NodeMetrics>({
-  ...{ ...group, kind: "NodeMetrics", plural: "nodes", namespaced: false },
+  ...group,
+  kind: "NodeMetrics",
+  plural: "nodes",
+  namespaced: false,
   columns: columns<NodeMetrics>(({ usage }) => [usage]),
 });
 
 export const podMetrics = defineResource<PodMetrics>({
-  ...{ ...group, kind: "PodMetrics", plural: "pods", namespaced: true },
+  ...group,
+  kind: "PodMetrics",
+  plural: "pods",
+  namespaced: true,
   columns: columns<PodMetrics>(({ containers }) => containers.map(({ usage }) => usage)),
 });
 
@@ -106,7 +112,8 @@ function headOf({ metadata }: KubeObject, { atMs, windowMs }: Usage) {
   const timestamp = formatTime(atMs);
   return {
     metadata: { name, ...(namespace && { namespace }), ...(labels && { labels }), creationTimestamp: timestamp },
-    ...{ timestamp, window: `${windowMs / 1000}s` },
+    timestamp,
+    window: `${windowMs / 1000}s`,
   } as Pick<NodeMetrics, "metadata" | "timestamp" | "window">;
 }
 

@@ -8,7 +8,8 @@ function reading() {
   const { clock, log } = world;
   const asked: string[] = [];
   const reader = new UsageReader({
-    ...{ clock, log },
+    clock,
+    log,
     read(name, signal) {
       asked.push(name);
       if (name.startsWith("dead")) {

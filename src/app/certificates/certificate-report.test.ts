@@ -4,8 +4,14 @@ import { parseReport } from "./certificate-report.ts";
 
 const authority: KnownAuthority = { name: "ca", fingerprint: "f", notAfterMs: 2, isSigning: true };
 const certificate: NodeCertificate = {
-  ...{ name: "kubelet", authority: "ca", issuer: "f", isPublished: false, commonName: "system:node:w1" },
-  ...{ names: ["w1"], notBeforeMs: 1, notAfterMs: 2 },
+  name: "kubelet",
+  authority: "ca",
+  issuer: "f",
+  isPublished: false,
+  commonName: "system:node:w1",
+  names: ["w1"],
+  notBeforeMs: 1,
+  notAfterMs: 2,
 };
 const report = { node: "w1", authorities: [authority], certificates: [certificate] };
 

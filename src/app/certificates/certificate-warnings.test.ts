@@ -12,8 +12,14 @@ function check(
   const { start = -10, end = 355, authority = 9_000 } = days;
   const time = (day: number): number => nowMs + day * dayMs;
   const certificate: NodeCertificate = {
-    ...{ name: "kubelet", authority: "ca", issuer: "x", isPublished: false, commonName: "", names: [] },
-    ...{ notBeforeMs: time(start), notAfterMs: time(end) },
+    name: "kubelet",
+    authority: "ca",
+    issuer: "x",
+    isPublished: false,
+    commonName: "",
+    names: [],
+    notBeforeMs: time(start),
+    notAfterMs: time(end),
   };
   const node: NodeCertificates = {
     node: "w1",

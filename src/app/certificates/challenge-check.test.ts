@@ -16,7 +16,8 @@ const answersAt = (port: number, type: "http-01" | "tls-alpn-01") =>
 
 test("HTTP-01 is answered only by the right body", async () => {
   const server = Bun.serve({
-    ...{ hostname, port: 0 },
+    hostname,
+    port: 0,
     fetch: ({ url }) => new Response(url === "http://a.test/.well-known/acme-challenge/token" ? "token.print" : "no"),
   });
   const port = server.port!;
@@ -30,7 +31,9 @@ test("TLS-ALPN-01 is answered only by the right certificate", async () => {
   const { certificate: cert, key } = await createChallengeCertificate(request);
   const context = loadTlsContext({ cert, key });
   const server = listenHttp({
-    ...{ hostname, port: 0, onRequest: () => () => expect.unreachable() },
+    hostname,
+    port: 0,
+    onRequest: () => () => expect.unreachable(),
     tls: { cert, key, find: () => undefined, findChallenge: (name) => (name === "a.test" ? context : undefined) },
   });
   const { port } = server;

@@ -55,6 +55,7 @@ export function hostCertificateIssuer({ clock }: Pick<World, "clock">, own: OwnN
 }
 
 const issued = (cert: string, key: string): IssuedCertificate => ({
-  ...{ cert, key },
+  cert,
+  key,
   notAfterMs: Date.parse(new X509Certificate(cert).validTo),
 });

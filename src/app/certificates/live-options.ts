@@ -5,13 +5,16 @@ import type { NodeTls } from "../parts/images.ts";
 import type { LiveCertificates } from "./live-certificates.ts";
 
 export const apiServerTls = ({ apiServer, ca }: ClusterPki) => ({
-  ...{ key: apiServer.key, cert: apiServer.certificate, clientCa: ca.trusted },
+  key: apiServer.key,
+  cert: apiServer.certificate,
+  clientCa: ca.trusted,
 });
 
 export const kubeletTls = ({ kubeletServer, kubeletClient, kubeletCa, ca }: ClusterPki): NodeTls => ({
   ...kubeletServer,
   client: kubeletClient,
-  ...{ apiServerCa: kubeletCa.trusted, clientCa: ca.trusted },
+  apiServerCa: kubeletCa.trusted,
+  clientCa: ca.trusted,
 });
 
 export const kubeletClientTls = (pki: ClusterPki): KubeletConnectorOptions => ({
@@ -47,7 +50,10 @@ export const frontProxyTls = ({ pki, replaced }: LiveCertificates): FrontProxy =
 
 export function serviceAccountKeys({ pki, follow }: LiveCertificates, issuer: string): ServiceAccountKeys {
   const keysOf = ([first, ...others]: readonly string[]): ServiceAccountKeys => ({
-    ...{ issuer, privateKeyPem: first!, publicKeyPem: publicKeyOf(first!), otherKeyPems: others.map(publicKeyOf) },
+    issuer,
+    privateKeyPem: first!,
+    publicKeyPem: publicKeyOf(first!),
+    otherKeyPems: others.map(publicKeyOf),
   });
   const keys = keysOf(pki.tokenKeys);
   follow(["tokenKeys"], () => Object.assign(keys, keysOf(pki.tokenKeys)));

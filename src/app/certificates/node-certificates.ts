@@ -29,14 +29,19 @@ export function describeNode(directory: string, node: string): NodeCertificates 
     const ownIssuer = certificates.find(({ authority, isPublished }) => authority === name && !isPublished)?.issuer;
     return of(name, () => describeAll(read(`${name}.crt`))).map(
       ({ fingerprint, notAfterMs, publicKeyFingerprint }): KnownAuthority => ({
-        ...{ name, fingerprint, notAfterMs },
+        name,
+        fingerprint,
+        notAfterMs,
         // A worker has no keys of authorities.
         isSigning: signing ? publicKeyFingerprint === fingerprintOf(signing) : fingerprint === ownIssuer,
       }),
     );
   });
   const tokenKeys = splitPem(read("service-account.key")).map((key, index): KnownAuthority => ({
-    ...{ name: "service-account", fingerprint: fingerprintOf(key), notAfterMs: 0, isSigning: index === 0 },
+    name: "service-account",
+    fingerprint: fingerprintOf(key),
+    notAfterMs: 0,
+    isSigning: index === 0,
   }));
   return { node, authorities: [...authorities, ...tokenKeys], certificates };
 }

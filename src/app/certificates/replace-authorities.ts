@@ -52,7 +52,11 @@ export async function replaceAuthorities(call: ClusterCall): Promise<Response> {
     const next = await createSuccessor(name, nowMs);
     const certificate = next.certificate === "" ? publicKeyOf(next.key) : next.certificate;
     const replacement: Replacement = {
-      ...{ step: "trust", startedMs: nowMs, stepMs: nowMs, certificate, without: [] },
+      step: "trust",
+      startedMs: nowMs,
+      stepMs: nowMs,
+      certificate,
+      without: [],
       overlapMs: overlapMs ?? (isUsedOutside[name] ? overlapDefaultMs : 0),
       keys: keysFor(nodes, next.key),
     };
@@ -122,7 +126,8 @@ async function put(
   former: ReadonlyMap<AuthorityName, AuthorityRecord>,
 ): Promise<void> {
   const unchanged = ({ name }: AuthorityRecord): Compare => {
-    const [key, before] = [authorityKey(name), former.get(name)];
+    const key = authorityKey(name);
+    const before = former.get(name);
     if (before === undefined) return { key, target: "version", result: "=", value: 0 };
     return { key, target: "value", result: "=", value: encodeRecord(before) };
   };

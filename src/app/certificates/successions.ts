@@ -20,7 +20,8 @@ export function followSuccessions(trusted: string, successions: readonly Success
   for (let count = 0; count < known.size;) {
     count = known.size;
     for (const { before, after, proof } of successions) {
-      const [from, to] = [fingerprintOf(before), fingerprintOf(after)];
+      const from = fingerprintOf(before);
+      const to = fingerprintOf(after);
       const isTrusted = known.has(from) && !known.has(to);
       if (isTrusted && keyProof.isValid(publicKeyOf(before), successionText(from, to), proof)) known.set(to, after);
     }

@@ -20,7 +20,8 @@ export function reportCertificateWarnings({ world, storage, client }: WarningEve
   let reported = { text: "[]", atMs: 0 };
   const report = async (): Promise<void> => {
     const { warnings } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
-    const [text, atMs] = [JSON.stringify(warnings), world.clock.monotonicMs()];
+    const text = JSON.stringify(warnings);
+    const atMs = world.clock.monotonicMs();
     if (text === reported.text && atMs - reported.atMs < repeatAfterMs) return;
     reported = { text, atMs };
     for (const { node, reason, message } of warnings) {

@@ -12,8 +12,12 @@ test("a port that is taken and a peer that refuses fail with a remedy, and nothi
   const listen = () => Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   using taken = listen();
   const config = resolveConfig({
-    ...{ dataDir: join(root, "new", "node"), runtime: "simulated", disable: ["proxy,kubelet,etcd,ingress"] },
-    ...{ bind: "127.0.0.1", apiPort: taken.port, peerPort: taken.port },
+    dataDir: join(root, "new", "node"),
+    runtime: "simulated",
+    disable: ["proxy,kubelet,etcd,ingress"],
+    bind: "127.0.0.1",
+    apiPort: taken.port,
+    peerPort: taken.port,
   });
   const findings = await checkMachine(config, "127.0.0.1:1");
   const failed = (check: string) => findings.find((each) => each.check === check && each.status === "failed");

@@ -71,7 +71,8 @@ function issuerOf(flags: FlagValues): JwtIssuer {
   const groups = flags.oidcGroupsClaim;
   return {
     issuer: {
-      ...{ url, audiences: [clientId] },
+      url,
+      audiences: [clientId],
       ...(oidcCaFile ? { certificateAuthority: file(oidcCaFile, "--oidc-ca-file") } : {}),
     },
     claimMappings: {
@@ -99,7 +100,8 @@ function readAuthorization(flags: FlagValues): AuthorizationConfiguration {
   }
   return {
     authorizers: [...new Set(modes)].map((type) => ({
-      ...{ type, name: type.toLowerCase() },
+      type,
+      name: type.toLowerCase(),
       ...(type === "Webhook" ? { webhook: webhookOf(flags, webhook!) } : {}),
     })),
   };

@@ -100,7 +100,8 @@ function machineAddress(config: NodeConfig, family: IpFamily): string | undefine
 
 /** Link-local ones, and those that do not last: temporary (RFC 8981), duplicate or deprecated. */
 function unfitIpv6Addresses(): readonly string[] {
-  const [path, unfitFlags] = ["/proc/thread-self/net/if_inet6", 0x01 | 0x08 | 0x20];
+  const path = "/proc/thread-self/net/if_inet6";
+  const unfitFlags = 0x01 | 0x08 | 0x20;
   return (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : []).flatMap((line) => {
     const [address = "", , , scope, flags = ""] = line.split(/\s+/);
     const isFit = scope === "00" && (Number.parseInt(flags, 16) & unfitFlags) === 0;

@@ -31,7 +31,8 @@ const admissionConfiguration = configurationKind<AdmissionConfiguration>({
           type: "object",
           required: ["name"],
           properties: {
-            ...{ name: text, path: text },
+            name: text,
+            path: text,
             configuration: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
           },
         },

@@ -4,12 +4,24 @@ import type { NodeConfig } from "./node-config.ts";
 
 test("Gateways share two ports with Ingresses, and get none that the nodes need", () => {
   const config = {
-    ...{ httpPort: 80, httpsPort: 443, apiPort: 6443, kubeletPort: 10250, peerPort: 2380 },
-    ...{ etcdListen: { port: 2379 }, nodePorts: { first: 30_000, last: 32_767 } },
+    httpPort: 80,
+    httpsPort: 443,
+    apiPort: 6443,
+    kubeletPort: 10250,
+    peerPort: 2380,
+    etcdListen: { port: 2379 },
+    nodePorts: { first: 30_000, last: 32_767 },
   } as NodeConfig;
   const ports = [80, 443, 22, 6443, 10250, 30_000, 32_767, 8080, 32_768];
   expect(ports.map((port) => portUser(config, port))).toEqual([
-    ...["HTTP", "HTTPS", "SSH", "the cluster", "the cluster", "NodePorts", "NodePorts"],
-    ...[undefined, undefined],
+    "HTTP",
+    "HTTPS",
+    "SSH",
+    "the cluster",
+    "the cluster",
+    "NodePorts",
+    "NodePorts",
+    undefined,
+    undefined,
   ]);
 });

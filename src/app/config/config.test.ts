@@ -39,7 +39,9 @@ describe("settings", () => {
   test("the IP families follow from --pod-cidr", () => {
     const config = resolveConfig({ podCidr: "FD00:42:0::/56,10.42.0.0/16", token: "t" }, "[2001:db8::1]:7443");
     expect(config).toMatchObject({
-      ...{ podCidr: "fd00:42::/56,10.42.0.0/16", serviceCidr: "fd00:43::/112,10.43.0.0/16", dnsAddress: "fd00:43::a" },
+      podCidr: "fd00:42::/56,10.42.0.0/16",
+      serviceCidr: "fd00:43::/112,10.43.0.0/16",
+      dnsAddress: "fd00:43::a",
       join: { peer: { address: "2001:db8::1", port: 7443 } },
     });
     expect([bindAddress(config), bindAddress(resolveConfig({}))]).toEqual(["::", "0.0.0.0"]);
@@ -49,11 +51,16 @@ describe("settings", () => {
     const podCidr = "fd00:42::/56,10.42.0.0/16";
     const gateways = ["fd00:42::1", "10.42.0.1"];
     expect(chooseAddresses(resolveConfig({ podCidr, advertise: "192.0.2.1,2001:db8::1" }), gateways)).toEqual({
-      ...{ server: "https://127.0.0.1:6443", advertise: "2001:db8::1", node: "2001:db8::1" },
+      server: "https://127.0.0.1:6443",
+      advertise: "2001:db8::1",
+      node: "2001:db8::1",
       internal: ["2001:db8::1", "192.0.2.1"],
     });
     expect(chooseAddresses(resolveConfig({ podCidr, bind: "::1" }), gateways)).toEqual({
-      ...{ server: "https://[::1]:6443", advertise: "fd00:42::1", node: "::1", internal: gateways },
+      server: "https://[::1]:6443",
+      advertise: "fd00:42::1",
+      node: "::1",
+      internal: gateways,
     });
     expect(() => chooseAddresses(resolveConfig({ advertise: "2001:db8::1" }))).toThrow("the cluster has only IPv4");
   });

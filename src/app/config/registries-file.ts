@@ -44,7 +44,9 @@ const registriesKind = configurationKind<RegistriesFile>({
       objectOf({
         auth: objectOf({ username: text, password: text, auth: text, identity_token: text }),
         tls: objectOf({
-          ...{ ca_file: text, cert_file: text, key_file: text },
+          ca_file: text,
+          cert_file: text,
+          key_file: text,
           insecure_skip_verify: { type: "boolean" } as const,
         }),
       }),

@@ -133,7 +133,12 @@ async function replicaStatus({ storage, member }: ControlledNode): Promise<Repli
   const { clusterId, memberId, term, leader, isRecovering, revision, committedIndex, appliedIndex, configuration } =
     member.status();
   return {
-    ...{ clusterId, term, isRecovering, revision, committedIndex, appliedIndex },
+    clusterId,
+    term,
+    isRecovering,
+    revision,
+    committedIndex,
+    appliedIndex,
     memberId: memberId.toString(16),
     leader: leader === 0 ? "" : leader.toString(16),
     voters: configuration.voters.flat().map((id) => id.toString(16)),

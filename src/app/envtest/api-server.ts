@@ -26,7 +26,9 @@ import type { Flags } from "./flags.ts";
 const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
   ...[
     ...Object.values<NodeFlag>({ ...accessFlags, ...auditFlags }),
-    ...[nodeFlags.enabledAdmissionPlugins, nodeFlags.disabledAdmissionPlugins, nodeFlags.admissionConfigFile],
+    nodeFlags.enabledAdmissionPlugins,
+    nodeFlags.disabledAdmissionPlugins,
+    nodeFlags.admissionConfigFile,
   ].map((flag): [string, NodeFlag] => [flagName(flag).slice("--".length), flag]),
   ["bind-address", nodeFlags.bind],
   ["secure-port", nodeFlags.apiPort],
@@ -65,7 +67,11 @@ export async function serveApi(flags: Flags): Promise<void> {
   const world = createSystemWorld({ level: config.logLevel });
   const audit = await startAudit({ config, world, parts: new RunningParts(world) });
   const apiServer = await createApiServer({
-    ...{ world, resources, defaultTolerationSeconds, version: versionInfo, isPlain: true },
+    world,
+    resources,
+    defaultTolerationSeconds,
+    version: versionInfo,
+    isPlain: true,
     ...(audit ? { audit } : {}),
     storage: createMemoryStorage(world),
     access: await loadAccess(config),

@@ -22,12 +22,16 @@ export async function workerFiles(
   const user = `system:node:${name}`;
   const signClient = (key: string, commonName: string, ...groups: readonly string[]) =>
     signCertificate(pki.ca, key, {
-      ...{ ...times, commonName, usages: ["client"] },
+      ...times,
+      commonName,
+      usages: ["client"],
       organizations: [...groups, workerGroup(name)],
     });
   const [server, kubelet, proxy, dns] = await Promise.all([
     signCertificate(pki.kubeletCa, keys["kubelet-server"], {
-      ...{ ...times, commonName: user, usages: ["server"] },
+      ...times,
+      commonName: user,
+      usages: ["server"],
       ...names,
     }),
     signClient(keys.kubelet, user, "system:nodes"),

@@ -39,8 +39,13 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
     const lostEntries = status?.lostEntries.get(memberId);
     const follower = known?.followers.find((each) => each.member === memberId);
     return {
-      ...{ name, id: memberId === 0 ? "" : memberId.toString(16), role: roleOf(record), wants },
-      ...{ peerAddress: memberId === 0 ? "" : record.peerAddress, address, zone },
+      name,
+      id: memberId === 0 ? "" : memberId.toString(16),
+      role: roleOf(record),
+      wants,
+      peerAddress: memberId === 0 ? "" : record.peerAddress,
+      address,
+      zone,
       ...(follower && {
         behind: Math.max(0, known!.committed - follower.match),
         isActive: follower.isActive,

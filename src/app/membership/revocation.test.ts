@@ -10,8 +10,14 @@ const record: NodeRecord = {
   name: "w1",
   role: "worker",
   wants: "worker",
-  ...{ memberId: 0, peerAddress: "", address: "192.0.2.1", endpoint: "" },
-  ...{ apiPort: 6443, etcdAddress: "", zone: "", isEligible: false },
+  memberId: 0,
+  peerAddress: "",
+  address: "192.0.2.1",
+  endpoint: "",
+  apiPort: 6443,
+  etcdAddress: "",
+  zone: "",
+  isEligible: false,
 };
 
 test("who has the name of a joined node needs its key, with and without the group of the worker", async () => {

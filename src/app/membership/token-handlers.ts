@@ -110,7 +110,12 @@ function tokenInfo(record: TokenRecord, nowMs: number): TokenInfo {
   const { id, role, createdMs, expiresMs, description = "", uses = 0, usesMax = 0, lastUse } = record;
   const time = (ms: number) => new Date(ms).toISOString();
   return {
-    ...{ id, role, created: time(createdMs), description, uses, usesMax },
+    id,
+    role,
+    created: time(createdMs),
+    description,
+    uses,
+    usesMax,
     expires: expiresMs === 0 ? "" : time(expiresMs),
     isExpired: expiresMs !== 0 && nowMs >= expiresMs,
     lastUsed: lastUse === undefined ? "" : time(lastUse.atMs),

@@ -58,10 +58,23 @@ export function restoredNodeFile(before: NodeFile, { clusterId, memberId }: Iden
     before;
   const machineId = readMachineId();
   return {
-    ...{ format, nodeName, podCidr, serviceCidr, runtime, dnsAddress, apiPort, dataplane, server },
+    format,
+    nodeName,
+    podCidr,
+    serviceCidr,
+    runtime,
+    dnsAddress,
+    apiPort,
+    dataplane,
+    server,
     ...(nodeName === before.nodeName && nodePodCidr ? { nodePodCidr } : {}),
     cluster: {
-      ...{ clusterId, memberId, role: "server", isFounder: true, isRestored: true, servers: [] },
+      clusterId,
+      memberId,
+      role: "server",
+      isFounder: true,
+      isRestored: true,
+      servers: [],
       settings: cluster.settings,
       ...(machineId === undefined ? {} : { machineId }),
     },

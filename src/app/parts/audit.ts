@@ -86,6 +86,9 @@ async function webhookCall(path: string): Promise<(body: string) => Promise<void
 }
 
 const ownUsers = (): readonly string[] => [
-  ...["system:kube-controller-manager", "system:kube-scheduler", "system:kube-proxy", "system:dns"],
+  "system:kube-controller-manager",
+  "system:kube-scheduler",
+  "system:kube-proxy",
+  "system:dns",
   ...[...controllerPermissions().keys()].map((name) => controllerUser(name).username),
 ];

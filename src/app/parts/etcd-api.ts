@@ -35,7 +35,9 @@ export function serveEtcdApi({ world, member, listen, pki, nodeName, nodes }: Et
 }
 
 export const etcdTls = ({ etcdServer, etcdCa }: ClusterPki) => ({
-  ...{ key: etcdServer.key, cert: etcdServer.certificate, clientCa: etcdCa.trusted },
+  key: etcdServer.key,
+  cert: etcdServer.certificate,
+  clientCa: etcdCa.trusted,
 });
 
 function etcdStatus(

@@ -40,7 +40,10 @@ export function startImages(options: NodeImagesOptions): NodeImages | undefined 
   if (images === undefined) return undefined;
   let { tls } = options;
   const shared = new ClusterImages({
-    ...{ world, images, nodeName: config.nodeName, nodeRole: role },
+    world,
+    images,
+    nodeName: config.nodeName,
+    nodeRole: role,
     client: connectToApi(api.kubelet, "kubelet"),
     nodes: () => nodes.synced.then(() => [...nodes.list()]),
     connect: (peer) =>

@@ -50,7 +50,9 @@ export class Ingresses {
     const { world, supervisor } = this.#context;
     while (!this.#isStopped) {
       const process = new PartProcess<IngressMethods>({
-        ...{ world, name: "ingress", agentCommand: agentCommand() },
+        world,
+        name: "ingress",
+        agentCommand: agentCommand(),
         onRestart: () => supervisor.countRestart("ingress"),
       });
       this.#process = process;

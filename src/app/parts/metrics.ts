@@ -38,7 +38,8 @@ function processMetrics(): string {
 
 /** For each node the certificate that ends first. */
 function certificateLines(nodes: readonly NodeCertificates[]): readonly string[] {
-  const [end, failed] = ["kubun_certificate_expiration_timestamp_seconds", "kubun_certificate_renewal_failed"];
+  const end = "kubun_certificate_expiration_timestamp_seconds";
+  const failed = "kubun_certificate_renewal_failed";
   return [
     `# TYPE ${end} gauge`,
     ...nodes.map(({ node, certificates }) => `${end}{node="${node}"} ${earliestEnd(certificates) / 1000}`),

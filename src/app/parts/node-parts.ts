@@ -38,7 +38,9 @@ export class NodeParts {
     const { world, parts, config, supervisor } = start;
     const open = (name: "kubelet" | "services"): PartProcess<never> => {
       const process = new PartProcess<never>({
-        ...{ world, name, agentCommand: agentCommand() },
+        world,
+        name,
+        agentCommand: agentCommand(),
         onRestart: () => supervisor.countRestart(name),
       });
       // For a start that fails. A node that runs stops its parts before the API; see `start`.

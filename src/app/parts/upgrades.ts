@@ -26,7 +26,12 @@ export function followUpgrades(start: StartContext, { tls, storage, ...access }:
       return connectToApi({ type: "https", server, serverName: "kubernetes", ...tls() }, "agent");
     });
   const options: FollowerOptions = {
-    ...{ ...access, world, paths, servers, nodeName: config.nodeName, isServer: storage !== undefined },
+    ...access,
+    world,
+    paths,
+    servers,
+    nodeName: config.nodeName,
+    isServer: storage !== undefined,
     stopNode: start.stopForUpgrade,
   };
   const work = new OnDemand(world, async (signal) => {

@@ -56,7 +56,8 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
   const gateways = new GatewayInformers(informers);
   const certificates = new HostCertificates({ world, client: connectToApi(node, "ingress"), load: loadTlsContext });
   const findChallenge = followTlsChallenge({
-    ...{ log: world.log, classes },
+    log: world.log,
+    classes,
     async certify(host, keyAuthorization) {
       const { certificate, key } = await createChallengeCertificate({
         host,
@@ -66,21 +67,30 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
       return loadTlsContext({ cert: certificate, key });
     },
   });
-  const [upstream, limits, accessLog] = [new ClientPool(), createClientLimits(), openAccessLog(world, config)];
+  const upstream = new ClientPool();
+  const limits = createClientLimits();
+  const accessLog = openAccessLog(world, config);
   const tls = { ...(await ownCertificate(world.clock.now())), findChallenge };
   const open = (localPort: number, { port, isSecure }: GatewayPort): HttpServer =>
     listenHttp({
-      ...{ hostname: bindAddress(config), port: localPort, limits },
+      hostname: bindAddress(config),
+      port: localPort,
+      limits,
       ...(isSecure ? { tls: { ...tls, find: (name: string) => certificates.find(name, localPort) } } : {}),
       onRequest: (peer) => ingress.onRequest({ ...peer, port, localPort }),
     });
   const ports = new OpenPorts(world, { open, close: (server) => server.close(closeMsMax) });
   const ingress = new IngressProxy({
-    ...{ world, upstream, classes, gateways, nodeName: config.nodeName },
+    world,
+    upstream,
+    classes,
+    gateways,
+    nodeName: config.nodeName,
     ingresses: informers.informer(resourceReferences.ingresses),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
-    ...{ ports: [config.httpPort, config.httpsPort], userOfPort: (port) => portUser(config, port) },
+    ports: [config.httpPort, config.httpsPort],
+    userOfPort: (port) => portUser(config, port),
     measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
     onCertificates: (wanted) => certificates.follow(wanted),
     onPorts: (wanted) => ports.follow(wanted),
@@ -121,7 +131,11 @@ async function ownCertificate(nowMs: number): Promise<{ readonly cert: string; r
   const authority = await createAuthority({ commonName, nowMs, validDays: 3650 });
   const dnsNames = ["ingress.kubun.invalid"];
   const { certificate, key } = await issueCertificate(authority, {
-    ...{ commonName, dnsNames, usages: ["server"], nowMs, validDays: 3650 },
+    commonName,
+    dnsNames,
+    usages: ["server"],
+    nowMs,
+    validDays: 3650,
   });
   return { cert: certificate, key };
 }

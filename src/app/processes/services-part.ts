@@ -96,7 +96,11 @@ async function startProxy(context: PartContext, parts: RunningParts): Promise<Re
     if (name !== "userspace") raiseConntrackSettings(dataPaths(config.dataDirectory).network, world.log);
     // Rules come first: whoever learns of the address must be served.
     const announcer = startAnnouncer({
-      ...{ world, services, nodes, client, nodeName: config.nodeName },
+      world,
+      services,
+      nodes,
+      client,
+      nodeName: config.nodeName,
       deviceFor: neighbourDeviceFor,
       openDevice: openNeighbourDevice,
     });

@@ -7,8 +7,15 @@ test("an error that escapes from a part restarts only this part", async () => {
   expect({ code, lines: stdout.trim().split("\n").sort() }).toEqual({
     code: 0,
     lines: [
-      ...["broken starts 1", "broken starts 2", "broken starts 3", "broken starts 4"],
-      ...["broken stops", "broken stops", "broken stops", "healthy starts", 'restarts [["broken",3]]'],
+      "broken starts 1",
+      "broken starts 2",
+      "broken starts 3",
+      "broken starts 4",
+      "broken stops",
+      "broken stops",
+      "broken stops",
+      "healthy starts",
+      'restarts [["broken",3]]',
     ].sort(),
   });
   expect(stderr).toContain("an error escaped from a request");

@@ -122,7 +122,11 @@ export class Follower {
     const isCurrent = isPrepared && sha256.old === sha256.new;
     const wants = this.#wants;
     return {
-      ...{ id, version: `${kubunVersion} (${gitCommit})`, isTrial: isOnTrial, isPrepared, wants },
+      id,
+      version: `${kubunVersion} (${gitCommit})`,
+      isTrial: isOnTrial,
+      isPrepared,
+      wants,
       runs: isCurrent ? "both" : runs,
       problem: runs === wants ? undefined : problems[wants],
     };

@@ -65,8 +65,11 @@ export async function startUpgrade(call: ClusterCall): Promise<Response> {
   }
   const upgrade: Upgrade = {
     ...wanted,
-    ...{ id: world.random.uuid(), user: request.user.username, started: new Date(world.clock.now()).toISOString() },
-    ...{ phase: "preparing", message: "copying the new program to all nodes" },
+    id: world.random.uuid(),
+    user: request.user.username,
+    started: new Date(world.clock.now()).toISOString(),
+    phase: "preparing",
+    message: "copying the new program to all nodes",
   };
   const replace = replaceUpgrade(stored, upgrade);
   const { succeeded } = await storage.txn({
@@ -135,7 +138,8 @@ const uploading = new KeyedLock();
 
 /** `?offset=&size=`, in bytes. The answer says where to go on, so an upload survives lost and repeated requests. */
 export async function uploadBinary(call: ClusterCall, sha256: string): Promise<Response> {
-  const [offset, sizeBytes] = [bytesParameter(call, "offset"), bytesParameter(call, "size")];
+  const offset = bytesParameter(call, "offset");
+  const sizeBytes = bytesParameter(call, "size");
   if (!isChecksum(sha256)) throw badRequest("the name of a program is its SHA-256 checksum");
   const path = join(uploadFolder(folderOf(call)), sha256);
   const piece = await call.request.body();
@@ -169,7 +173,8 @@ export async function exchangeReport(call: ClusterCall): Promise<Response> {
   const { upgrade } = await readUpgrade(storage);
   if (!isUnderWay(upgrade)) return Response.json({});
   if (isJsonObject(report) && report["id"] === upgrade.id) {
-    const [key, value] = [reportRange.key + name, encodeRecord(parseReport(upgrade.id, report))];
+    const key = reportRange.key + name;
+    const value = encodeRecord(parseReport(upgrade.id, report));
     const [present] = (await storage.range({ key, serializable: true })).kvs;
     if (present === undefined || !Bun.deepEquals([...present.value], [...value])) {
       await storage.txn({ compare: [], success: [{ type: "put", key, value }], failure: [] });
@@ -187,7 +192,12 @@ function parseReport(id: string, report: Record<string, unknown>): NodeReport {
   }
   const printable = (text: unknown) => (isText(text) ? text.slice(0, textLengthMax).replaceAll(/\p{C}/gu, " ") : "");
   return {
-    ...{ id, version: printable(version), runs, wants, isTrial: isTrial === true, isPrepared: isPrepared === true },
+    id,
+    version: printable(version),
+    runs,
+    wants,
+    isTrial: isTrial === true,
+    isPrepared: isPrepared === true,
     problem: problem === undefined ? undefined : printable(problem),
   };
 }

@@ -35,7 +35,10 @@ export async function observeNodes(sources: NodeSources, upgrade?: Upgrade): Pro
     const report = reports?.get(name);
     const info = node?.status?.nodeInfo;
     return {
-      ...{ name, report, architecture: info?.architecture, version: report?.version ?? info?.kubeletVersion },
+      name,
+      report,
+      architecture: info?.architecture,
+      version: report?.version ?? info?.kubeletVersion,
       role: role === "leader" || role === "worker" ? role : "server",
       trouble: replicaTrouble(member) ?? (node === undefined || isReady(node) ? undefined : "is not ready"),
     };

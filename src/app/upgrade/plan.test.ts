@@ -4,8 +4,15 @@ import { noticeMs, orderFor, patienceMs, planNode, rollBack, type UpgradeNode, U
 import { isUnderWay, type NodeReport, type Side, type Upgrade } from "./records.ts";
 
 const begun: Upgrade = {
-  ...{ id: "1", user: "admin", started: "", binaries: [], without: [], timeoutMs: 40_000, settleMs: 10_000 },
-  ...{ phase: "preparing", message: "" },
+  id: "1",
+  user: "admin",
+  started: "",
+  binaries: [],
+  without: [],
+  timeoutMs: 40_000,
+  settleMs: 10_000,
+  phase: "preparing",
+  message: "",
 };
 const prepared: NodeReport = { id: "1", version: "", runs: "old", isTrial: false, isPrepared: true, wants: "new" };
 
@@ -94,7 +101,8 @@ describe("an upgrade", () => {
   });
 
   test("changes no node if one cannot prepare, or does not answer", () => {
-    const [full, silent] = [new Model(), new Model()];
+    const full = new Model();
+    const silent = new Model();
     full.node("w").state = { ...prepared, isPrepared: false, problem: "the disk is full" };
     silent.node("w").downFor = Infinity;
     expect(full.runUntil().upgrade.message).toBe("w: the disk is full; no node was changed");
@@ -133,7 +141,8 @@ describe("an upgrade", () => {
     model.node("w").downFor = Infinity;
     expect(model.runUntil().sides()).toBe("old old old new?");
     expect(model.upgrade).toMatchObject({
-      ...{ phase: "failed", cause: "w: the node did not come back" },
+      phase: "failed",
+      cause: "w: the node did not come back",
       message: "all nodes run their old program, except w",
     });
   });

@@ -165,7 +165,10 @@ class Stopwatch {
   /** How long `state` has been the same in all calls. */
   sameForMs(state: unknown, nowMs: number): number {
     const text = JSON.stringify(state);
-    if (text !== this.#state) [this.#state, this.#sinceMs] = [text, nowMs];
+    if (text !== this.#state) {
+      this.#state = text;
+      this.#sinceMs = nowMs;
+    }
     return nowMs - this.#sinceMs;
   }
 }

@@ -15,7 +15,9 @@ const timeMs = 3_600_000;
 /** Tries a shell script. Its first argument is a file that it may write. */
 function begin(script: string) {
   const folder = testFolder();
-  const [program, path, note] = [join(folder, "agent"), join(folder, "agent.new"), join(folder, "note")];
+  const program = join(folder, "agent");
+  const path = join(folder, "agent.new");
+  const note = join(folder, "note");
   writeFileSync(program, "installed");
   writeFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const sha256 = { old: "a", new: "b" };

@@ -45,7 +45,9 @@ export function debugContainer(name: string, words: readonly string[], flags: De
   const { securityContext } = profileOf(flags);
   const env = flags.env.map((text) => pairOf("--env", text)).map(([key, value]) => ({ name: key, value }));
   return {
-    ...{ name, stdin, tty },
+    name,
+    stdin,
+    tty,
     ...(image && { image }),
     ...(imagePullPolicy && { imagePullPolicy }),
     ...(words.length > 0 && (flags.argumentsOnly ? { args: [...words] } : { command: [...words], args: [] })),

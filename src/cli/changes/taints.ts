@@ -15,7 +15,8 @@ const effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"] as const;
 export function parseTaints(words: readonly string[]): TaintChanges & { readonly targets: readonly string[] } {
   const first = words.findIndex((word) => /[=:]|-$/.test(word));
   if (first < 0) throw new UsageError("name a taint, as in: agent taint node n1 gpu=yes:NoSchedule");
-  const [added, removed]: [Taint[], Partial<Taint>[]] = [[], []];
+  const added: Taint[] = [];
+  const removed: Partial<Taint>[] = [];
   for (const word of words.slice(first)) {
     const isRemoval = word.endsWith("-");
     const [, key, value, named] = /^([^=:]+)(?:=([^=:]*))?(?::(\w+))?$/.exec(word.replace(/-$/, "")) ?? [];

@@ -232,7 +232,8 @@ function measure(io: Io, workload: Workload, options: SchedulerBenchOptions): Pr
   return withCluster(io, options, workload.name, (directory, { update }) =>
     runScheduler({
       ...common(options, directory),
-      ...{ workload, size },
+      workload,
+      size,
       onProgress: (what, done, of) => update(`${workload.name}: ${done} of ${of} ${what}`),
     }),
   );
@@ -281,7 +282,8 @@ function schedulerChart(figures: readonly SchedulerFigures[]): string {
     return lineCharts(first.workload, "s", [{ name: first.workload, unit, points }]);
   }
   const bars = figures.map(({ workload, podsPerSecond, upstreamFloorPodsPerSecond: floor }) => ({
-    ...{ label: workload, value: podsPerSecond },
+    label: workload,
+    value: podsPerSecond,
     ...(floor === undefined ? {} : { floor }),
   }));
   return barChart("agent bench scheduler", unit, bars);
@@ -298,8 +300,12 @@ function schedulerTable(figures: readonly SchedulerFigures[]): string {
       each.peakRssMegabytes,
     ];
     return [
-      ...[each.workload, each.nodes, each.pods, each.podsPerSecond],
-      ...[floor ?? "", floor ? (each.podsPerSecond / floor).toFixed(1) : ""],
+      each.workload,
+      each.nodes,
+      each.pods,
+      each.podsPerSecond,
+      floor ?? "",
+      floor ? (each.podsPerSecond / floor).toFixed(1) : "",
       ...values,
     ].map(String);
   });

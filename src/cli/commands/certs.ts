@@ -91,22 +91,24 @@ export function viewOf({ nodes, replacements, warnings }: CertificateList, nowMs
   return {
     certificates: nodes.flatMap(({ node, certificates }) =>
       certificates.map(({ name, names, authority, notBeforeMs, notAfterMs }) => ({
-        ...{
-          node,
-          name,
-          purpose: purposeOf(name),
-          names,
-          authority,
-          issued: time(notBeforeMs),
-          ends: time(notAfterMs),
-        },
+        node,
+        name,
+        purpose: purposeOf(name),
+        names,
+        authority,
+        issued: time(notBeforeMs),
+        ends: time(notAfterMs),
         daysLeft: Math.floor((notAfterMs - nowMs) / dayMs),
         renewal: time(notAfterMs - renewBeforeDays * dayMs),
       })),
     ),
     authorities: nodes.flatMap(({ node, authorities: known }) =>
       known.map(({ name, fingerprint, isSigning, notAfterMs }) => ({
-        ...{ node, name, fingerprint, isSigning, ends: notAfterMs === 0 ? "" : time(notAfterMs) },
+        node,
+        name,
+        fingerprint,
+        isSigning,
+        ends: notAfterMs === 0 ? "" : time(notAfterMs),
       })),
     ),
     replacements,

@@ -38,7 +38,9 @@ export async function runChaosCommand(io: Io, options: ChaosCommandOptions): Pro
     throw new UsageError(`there is no fault ${JSON.stringify(unknown)}; use ${names.join(", ")}`);
   if (!options.inside) return startInside(seed);
   const report = await runChaos({
-    ...{ nodes, seed, only: options.only },
+    nodes,
+    seed,
+    only: options.only,
     forMs: parseDuration(options.for ?? "1m"),
     command: ownCommand(),
     ...(options.history ? { historyFile: options.history } : {}),

@@ -29,7 +29,8 @@ type Run = (command: readonly string[], streams?: Streams) => Promise<string | u
 const errorsLengthMax = 2000;
 
 export async function copy(io: Io, [source = "", destination = ""]: readonly string[], options: CopyOptions) {
-  const [from, to] = [remoteOf(source), remoteOf(destination)];
+  const from = remoteOf(source);
+  const to = remoteOf(destination);
   const remote = from ?? to;
   if (remote === undefined || (from && to) || !source || !destination) {
     throw new UsageError("name one local path and one path in a pod: agent cp web-1:/etc/hosts hosts");

@@ -134,7 +134,9 @@ async function evictPod(
   const isDry = dryRun === "server";
   const deleteOptions = { gracePeriodSeconds, preconditions: { uid } };
   const eviction = {
-    ...{ apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } },
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { name, namespace },
     deleteOptions: { ...deleteOptions, ...(isDry && { dryRun: ["All"] }) },
   };
   const request = disableEviction

@@ -33,7 +33,8 @@ async function editOne(io: Io, session: Session, chosen: ChosenObject, options: 
     io.error(`A copy of your changes has been stored to ${JSON.stringify(path)}\n`);
     return error;
   };
-  let [text, mistake]: [string, unknown] = [shown, undefined];
+  let text: string = shown;
+  let mistake: unknown = undefined;
   for (;;) {
     const notes = [advice, ...(mistake === undefined ? [] : ["", ...describeError(mistake).split("\n")])];
     const hasNotes = output === "yaml" || mistake !== undefined;

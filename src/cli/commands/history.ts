@@ -88,7 +88,11 @@ export async function blameHistory(io: Io, words: readonly string[], options: Hi
   const fields = blame(versions);
   if (fields.length === 0) throw new UsageError(`${target.name} is deleted; "agent history list" shows its versions`);
   const found = fields.map(({ path, value, since, by }) => ({
-    ...{ revision: since.revision, time: since.time, by, path, value },
+    revision: since.revision,
+    time: since.time,
+    by,
+    path,
+    value,
   }));
   if (isDataFormat(options.output)) return io.out(formatData(found, options.output));
   const rows = found.map(({ revision, time, by, path, value }) => [revision, shortTime(time), by, `${path}: ${value}`]);

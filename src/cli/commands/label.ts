@@ -46,7 +46,9 @@ export async function taint(io: Io, words: readonly string[], options: LabelOpti
   const other = objects.find(({ resource }) => resource.plural !== "nodes");
   if (other) throw new UsageError(`only nodes have taints, not ${other.resource.plural}`);
   await changeObjects(io, session, {
-    ...{ objects, options, manager: "kubectl-taint" },
+    objects,
+    options,
+    manager: "kubectl-taint",
     decide: (node) => changeTaints(node, changes, options.overwrite),
   });
 }

@@ -125,7 +125,8 @@ async function forward(io: Io, session: Session, socket: Socket, { pod, port }: 
     // The streams fail for the same reason.
     connection.closed.catch(() => undefined);
     const open = (streamtype: string) => connection.open({ streamtype, port: String(port), requestid: "0" });
-    const [errors, data] = [await open("error"), await open("data")];
+    const errors = await open("error");
+    const data = await open("data");
     await errors.end();
     let written: Promise<unknown> = Promise.resolve();
     socket.on("data", (chunk: Buffer) => {

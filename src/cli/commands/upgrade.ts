@@ -164,7 +164,10 @@ const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`.padStart(6)
 
 function formatNodes({ nodes }: UpgradeStatus): string {
   const rows = nodes.map(({ name, role, architecture: processor = "-", version = "-", trouble = "is healthy" }) => [
-    ...[name, role, processor, version],
+    name,
+    role,
+    processor,
+    version,
     trouble.replace(/^is /, ""),
   ]);
   return formatTable(["NAME", "ROLE", "PROCESSOR", "VERSION", "STATE"], rows);

@@ -7,7 +7,8 @@ import { findDataDirectory, isOwn } from "./local-node.ts";
 const root = testFolder();
 
 test("a kubeconfig of --write-kubeconfig leads to the running node that has written it", () => {
-  const [directory, copy] = [join(root, "node"), join(root, "copy")];
+  const directory = join(root, "node");
+  const copy = join(root, "copy");
   mkdirSync(directory, { mode: 0o700 });
   writeFileSync(join(directory, "node.json"), "{}");
   for (const path of [join(directory, "admin.kubeconfig"), copy]) writeFileSync(path, root);
@@ -19,7 +20,8 @@ test("a kubeconfig of --write-kubeconfig leads to the running node that has writ
 });
 
 test("a directory that another user can write or replace is not trusted", () => {
-  const [parent, directory] = [join(root, "parent"), join(root, "parent", "node")];
+  const parent = join(root, "parent");
+  const directory = join(root, "parent", "node");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   expect(isOwn(directory)).toBe(true);
   symlinkSync(parent, join(root, "link"));

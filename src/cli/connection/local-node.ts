@@ -61,7 +61,8 @@ function runningNodes(): readonly string[] {
 /** True if no other user can have written or replaced the directory. */
 export function isOwn(directory: string): boolean {
   const owners = [0, process.getuid?.(), Number(process.env["SUDO_UID"])];
-  const [writableByOthers, sticky] = [0o022, 0o1000];
+  const writableByOthers = 0o022;
+  const sticky = 0o1000;
   try {
     for (let path = directory; ; path = dirname(path)) {
       const stat = lstatSync(path);

@@ -14,7 +14,8 @@ async function receive(
   prepare?: (destination: string, outside: string) => void,
 ) {
   const home = mkdtempSync(join(root, "home-"));
-  const [destination, outside] = [join(home, "logs"), join(home, "outside")];
+  const destination = join(home, "logs");
+  const outside = join(home, "outside");
   for (const folder of [destination, outside]) mkdirSync(folder);
   writeFileSync(join(outside, "key"), "mine");
   prepare?.(destination, outside);

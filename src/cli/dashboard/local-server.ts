@@ -46,7 +46,8 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
     hash: (text) => Bun.SHA256.hash(text, "hex"),
   });
   const { cert: _cert, key: _key, token: _token, ...trust } = options.credentials;
-  const [asNobody, asUser] = [createHttpsTransport(trust), createHttpsTransport(options.credentials)];
+  const asNobody = createHttpsTransport(trust);
+  const asUser = createHttpsTransport(options.credentials);
   const base = options.server.replace(/\/+$/, "");
 
   async function respond(request: Request, server: Server<Relay>): Promise<Response | undefined> {

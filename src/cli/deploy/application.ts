@@ -36,7 +36,11 @@ export function parseApplication([name, ...args]: readonly string[], flags: Appl
   if (new Set(volumes.map(({ path }) => path)).size < volumes.length)
     throw new UsageError("--volume names a path twice");
   return {
-    ...{ name, image, args, port, volumes },
+    name,
+    image,
+    args,
+    port,
+    volumes,
     hosts: hostsOf(name, flags),
     env: new Map([...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseVariable)),
     replicas: flags.replicas === undefined ? undefined : parseWholeNumber("--replicas", flags.replicas),

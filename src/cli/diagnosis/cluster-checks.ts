@@ -64,7 +64,8 @@ async function askNode(client: Client, node: string, query: URLSearchParams, sig
     });
     const { startedMs, endedMs, findings } = (await response.json()) as NodeCheck;
     // As in NTP (RFC 5905, section 8).
-    const [there, back] = [startedMs - sentMs, endedMs - Date.now()];
+    const there = startedMs - sentMs;
+    const back = endedMs - Date.now();
     const clock: ClockReading = { node, offsetMs: (there + back) / 2, errorMs: (there - back) / 2 };
     return { clock, findings: findings.map((each): ClusterFinding => ({ ...each, node })) };
   } catch (error) {

@@ -9,8 +9,18 @@ const removed = "[removed]";
 
 /** Fields whose content users choose freely. Their keys stay. */
 const freeFields = new Set([
-  ...["data", "stringData", "binaryData", "command", "args", "annotations"],
-  ...["volumeAttributes", "options", "parameters", "mountOptions", "repository", "caBundle"],
+  "data",
+  "stringData",
+  "binaryData",
+  "command",
+  "args",
+  "annotations",
+  "volumeAttributes",
+  "options",
+  "parameters",
+  "mountOptions",
+  "repository",
+  "caBundle",
 ]);
 /** Lists of `{ name, value }`. */
 const namedValues = new Set(["env", "httpHeaders"]);
@@ -124,7 +134,8 @@ function credentialsIn(text: string): Span[] {
 }
 
 function withoutSpans(text: string, spans: readonly Span[]): string {
-  let [result, keptFrom] = ["", 0];
+  let result = "";
+  let keptFrom = 0;
   for (const [start, end] of spans.toSorted((a, b) => a[0] - b[0])) {
     if (start >= keptFrom) result += text.slice(keptFrom, start) + removed;
     keptFrom = Math.max(keptFrom, end);

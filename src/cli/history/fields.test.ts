@@ -57,7 +57,9 @@ describe("the author of a change", () => {
     time: Record<string, string> = {},
   ): Version {
     const managedFields = Object.entries(managers).map(([manager, fields]) => ({
-      ...{ manager, time: time[manager] ?? "0", fieldsV1: { "f:spec": fields } },
+      manager,
+      time: time[manager] ?? "0",
+      fieldsV1: { "f:spec": fields },
     }));
     return { revision: "1", time: "t", object: { metadata: { managedFields }, spec } as never };
   }

@@ -62,7 +62,8 @@ function textOf(value: unknown): string {
 }
 
 export function changesBetween(before: KubeObject | undefined, after: KubeObject | undefined): readonly FieldChange[] {
-  const [old, now] = [fieldsOf(before), fieldsOf(after)];
+  const old = fieldsOf(before);
+  const now = fieldsOf(after);
   const paths = [...new Set([...old.keys(), ...now.keys()])];
   return paths
     .map((path) => ({ path, before: old.get(path), after: now.get(path) }))

@@ -86,7 +86,11 @@ function defineDebug(program: AgentCommand, io: Io): void {
     .repeatable("--env <name=value>", "environment variable; repeatable")
     .option("--arguments-only", "keep the entry point of the image")
     .choice("--profile <name>", "general (default), baseline, restricted, netadmin or sysadmin", [
-      ...["general", "baseline", "restricted", "netadmin", "sysadmin"],
+      "general",
+      "baseline",
+      "restricted",
+      "netadmin",
+      "sysadmin",
     ])
     .option("--copy-to <name>", "create a copy of the pod, without labels and probes")
     .repeatable("--set-image <container=image>", "another image for a container of the copy; * for all")

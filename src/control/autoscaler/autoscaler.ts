@@ -48,7 +48,9 @@ export class NodeAutoscaler {
     this.#recorder = createEventRecorder({ client, world, component: "node-autoscaler" });
     this.#queue = createWorkQueue({ world, name: "node-autoscaler", reconcile: () => this.#reconcile() });
     this.#calls = new ProviderCalls({
-      ...{ client, world, provider },
+      client,
+      world,
+      provider,
       onEnd: ({ pool, machine }, { verb, error }) => {
         const message = `${machine.name} is not deleted yet: ${error}`;
         if (verb === "delete" && error)

@@ -41,9 +41,13 @@ export class ClusterView {
 
   facts(pools: readonly NodePool[], outcomes: ScalingFacts["outcomes"]): ScalingFacts {
     const { world, profiles } = this.#options;
-    const [nodes, pods] = [[...this.nodes.list()], [...this.pods.list()]];
+    const nodes = [...this.nodes.list()];
+    const pods = [...this.pods.list()];
     return {
-      ...{ pools, outcomes, nowMs: world.clock.now(), budgetsOf: this.#listers.budgets },
+      pools,
+      outcomes,
+      nowMs: world.clock.now(),
+      budgetsOf: this.#listers.budgets,
       nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
       pending: pods.filter(({ spec }) => !spec?.nodeName),
       daemonSets: [...this.#daemonSets.list()],

@@ -54,7 +54,10 @@ export const membersOf = (pools: readonly NodePool[]): readonly Member[] =>
   pools.flatMap((pool) => machinesOf(pool).map((machine) => ({ pool, machine })));
 
 export const changeOf = ({ pool, machine }: Member, to: Change["to"], why: string): Change => ({
-  ...{ pool: pool.metadata.name!, machine, to, why },
+  pool: pool.metadata.name!,
+  machine,
+  to,
+  why,
 });
 
 /** The limits of the pool. One that is being deleted wants no nodes. */

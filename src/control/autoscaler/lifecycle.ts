@@ -12,7 +12,9 @@ import { type Change, changeOf, type Member, type ScalingFacts, secondsSince } f
 export function planLifecycle(member: Member, facts: ScalingFacts): Change | undefined {
   const { pool, machine } = member;
   const { nodes, outcomes, nodesWithVolumes, nowMs } = facts;
-  const [node, outcome, timeout] = [nodes.get(machine.name), outcomes.get(machine.name), pool.spec.startTimeoutSeconds];
+  const node = nodes.get(machine.name);
+  const outcome = outcomes.get(machine.name);
+  const timeout = pool.spec.startTimeoutSeconds;
   if (machine.state === "Deleting") {
     const isDeleted = outcome?.verb === "delete" && outcome.error === undefined;
     return isDeleted ? changeOf(member, "Gone", "the provider has deleted the machine") : undefined;

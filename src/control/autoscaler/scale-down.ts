@@ -38,7 +38,9 @@ interface Candidate extends Member {
 export function planScaleDown(facts: ScalingFacts, members: readonly Member[]): ScaleDown {
   const candidates = members.map((member) => candidateOf(member, facts)).sort(compareCandidates);
   const sizes = new Map([...Map.groupBy(members, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
-  const [changes, evictions, kept] = [[] as Change[], [] as Pod[], new Map<string, string>()];
+  const changes = [] as Change[];
+  const evictions = [] as Pod[];
+  const kept = new Map<string, string>();
   let misfits = 0;
   // One node at a time loses its pods. The scheduler then decides as the what-if did.
   let isMoving = false;

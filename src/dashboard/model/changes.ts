@@ -66,7 +66,9 @@ export function manualJob({ metadata, spec }: CronJob): Job {
   const { labels, annotations } = spec?.jobTemplate.metadata ?? {};
   return {
     metadata: {
-      ...{ generateName: `${name.slice(0, 49)}-manual-`, namespace, labels },
+      generateName: `${name.slice(0, 49)}-manual-`,
+      namespace,
+      labels,
       annotations: { ...annotations, "cronjob.kubernetes.io/instantiate": "manual" },
       ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
     },

@@ -17,7 +17,9 @@ export function nameOfImage(image: string): string {
 /** Without a host, an application with a port is reached at `NAME.localhost`, as with `agent deploy`. */
 export function applicationOf(fields: Readonly<Record<string, string>>): Application | { readonly fault: FormFault } {
   const field = (key: string) => fields[key]?.trim() ?? "";
-  const [name, port, volume] = [field("name") || nameOfImage(field("image")), field("port"), field("volume")];
+  const name = field("name") || nameOfImage(field("image"));
+  const port = field("port");
+  const volume = field("volume");
   const host = field("host")
     .toLowerCase()
     .replace(/^https?:\/\/|\/$/g, "");
@@ -29,7 +31,11 @@ export function applicationOf(fields: Readonly<Record<string, string>>): Applica
   if (host !== "" && port === "") return { fault: "hostWithoutPort" };
   if (variables.includes(null)) return { fault: "variableWithoutValue" };
   return {
-    ...{ name, image: field("image"), args: [], memory: undefined, replicas: Number(field("replicas") || 1) },
+    name,
+    image: field("image"),
+    args: [],
+    memory: undefined,
+    replicas: Number(field("replicas") || 1),
     ...(port === "" ? { port: undefined, hosts: [] } : { port: Number(port), hosts: [host || `${name}.localhost`] }),
     env: new Map(variables.map((each) => [each![1]!, each![2]!])),
     volumes: volume === "" ? [] : [{ path: volume.replace(/\/+$/, ""), size: "1Gi" }],

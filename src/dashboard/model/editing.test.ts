@@ -83,7 +83,8 @@ test("errors of syntax and of aliases have a place, and empty documents are left
 
 describe("versions", () => {
   const version = (revision: string, replicas?: number, ready = 0) => ({
-    ...{ revision, time: "" },
+    revision,
+    time: "",
     ...(replicas === undefined
       ? {}
       : { object: { metadata: { resourceVersion: revision }, spec: { replicas }, status: { ready } } }),

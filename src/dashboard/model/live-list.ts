@@ -102,14 +102,18 @@ export class LiveList<T extends KubeObject> {
       if (!this.#isComplete) this.#changed();
       query = { limit: String(pageSize), continue: metadata.continue };
     }
-    [this.#objects, this.#isComplete, this.#error] = [objects, true, undefined];
+    this.#objects = objects;
+    this.#isComplete = true;
+    this.#error = undefined;
     this.#changed();
   }
 
   async #watch(): Promise<void> {
     const query = {
-      ...{ watch: "true", allowWatchBookmarks: "true" },
-      ...{ resourceVersion: this.#resourceVersion ?? "", timeoutSeconds: String(watchSeconds) },
+      watch: "true",
+      allowWatchBookmarks: "true",
+      resourceVersion: this.#resourceVersion ?? "",
+      timeoutSeconds: String(watchSeconds),
     };
     // A connection that outlives its time is dead, as after the computer has slept.
     const overdue = new AbortController();

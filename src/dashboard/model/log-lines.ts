@@ -59,7 +59,8 @@ export class LogReader {
    * the lines that come again.
    */
   resume(): string {
-    [this.#rest, this.#knownUntil] = ["", this.#lastTime];
+    this.#rest = "";
+    this.#knownUntil = this.#lastTime;
     return this.#lastTime && `${this.#lastTime.slice(0, 19)}Z`;
   }
 

@@ -103,7 +103,9 @@ test.each([
 test("a drain leaves the pods of DaemonSets, and warns of those without a controller", () => {
   const pod = (name: string, kind?: string) =>
     ({ metadata: { name, ownerReferences: kind ? [{ kind, controller: true }] : [] } }) as Pod;
-  const [daemon, replica, single] = [pod("a", "DaemonSet"), pod("b", "ReplicaSet"), pod("c")];
+  const daemon = pod("a", "DaemonSet");
+  const replica = pod("b", "ReplicaSet");
+  const single = pod("c");
   expect(drainPlan([daemon, replica, single])).toEqual({ evicted: [replica, single], lost: [single] });
 });
 

@@ -98,7 +98,8 @@ function rangesOf({ protocol = "TCP", port, endPort }: NetworkPolicyPort, target
 }
 
 function overlap(a: PortRange, b: PortRange): readonly PortRange[] {
-  const [first, last] = [Math.max(a.first, b.first), Math.min(a.last, b.last)];
+  const first = Math.max(a.first, b.first);
+  const last = Math.min(a.last, b.last);
   return a.protocol === b.protocol && first <= last ? [{ protocol: a.protocol, first, last }] : [];
 }
 

@@ -36,8 +36,17 @@ export function nodeState({ spec, status }: Node): { readonly state: NodeState; 
 export type Workload = Deployment | StatefulSet | DaemonSet | Job | CronJob;
 
 const workloadTones = {
-  ...{ ready: "good", updating: "busy", degraded: "busy", unavailable: "bad", stuck: "bad", paused: "idle" },
-  ...{ stopped: "idle", running: "busy", complete: "idle", failed: "bad", scheduled: "good" },
+  ready: "good",
+  updating: "busy",
+  degraded: "busy",
+  unavailable: "bad",
+  stuck: "bad",
+  paused: "idle",
+  stopped: "idle",
+  running: "busy",
+  complete: "idle",
+  failed: "bad",
+  scheduled: "good",
 } as const satisfies Record<string, Tone>;
 
 export type WorkloadState = keyof typeof workloadTones;

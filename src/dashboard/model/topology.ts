@@ -19,7 +19,8 @@ export function podGroups(pods: readonly Pod[]): readonly PodGroup[] {
   const groups = new Map<string, PodGroup & { pods: Pod[] }>();
   for (const pod of pods) {
     if (hasEnded(pod)) continue;
-    const [{ kind, name }, namespace = ""] = [workloadOfPod(pod), pod.metadata.namespace];
+    const { kind, name } = workloadOfPod(pod);
+    const namespace = pod.metadata.namespace ?? "";
     const id = `${namespace}/${name}/${kind}`;
     if (!groups.has(id)) groups.set(id, { id, kind, namespace, name, pods: [] });
     groups.get(id)!.pods.push(pod);
@@ -84,8 +85,12 @@ export function routesOf({ spec }: Ingress): readonly IngressRoute[] {
 function hostBoxes(ingress: Ingress): readonly Box[] {
   const { namespace = "", name = "" } = ingress.metadata;
   return [...Map.groupBy(routesOf(ingress), ({ host }) => host)].map(([host, routes]) => ({
-    ...{ id: `${namespace}/${name}/Ingress/${host}`, column: 0, object: { kind: "Ingress", namespace, name } },
-    ...{ title: host, note: routes.map(({ path }) => path).join("  "), tone: "good" },
+    id: `${namespace}/${name}/Ingress/${host}`,
+    column: 0,
+    object: { kind: "Ingress", namespace, name },
+    title: host,
+    note: routes.map(({ path }) => path).join("  "),
+    tone: "good",
     targets: [...new Set(routes.map(({ service }) => `${namespace}/${service}`))],
   }));
 }
@@ -97,7 +102,10 @@ function serviceBox(service: Service, candidates: readonly PodGroup[]): Box {
   const groups = candidates.filter(({ pods }) => pods.some(isSelected));
   const isServed = groups.some(({ pods }) => pods.some((pod) => isSelected(pod) && podState(pod).tone === "good"));
   return {
-    ...{ id: keyOf(service), column: 1, object: { kind: "Service", namespace, name }, title: name },
+    id: keyOf(service),
+    column: 1,
+    object: { kind: "Service", namespace, name },
+    title: name,
     note: service.spec?.externalName ?? (service.spec?.ports ?? []).map(({ port }) => `:${port}`).join(" "),
     tone: selector.length === 0 ? "idle" : isServed ? "good" : "bad",
     targets: groups.map(({ id }) => id),
@@ -131,7 +139,8 @@ export function arrange(boxes: readonly Box[], isWanted: (box: Box) => boolean):
     boxes.flatMap((box) => box.targets.map((target) => ({ target, box }))),
     ({ target }) => target,
   );
-  const [placed, seen] = [[] as PlacedBox[], new Set<Box>()];
+  const placed = [] as PlacedBox[];
+  const seen = new Set<Box>();
   let firstRow = 0;
   for (const start of boxes) {
     if (seen.has(start)) continue;

@@ -14,8 +14,12 @@ export interface Amounts {
 export type Point = readonly [timeMs: number, cores: number, bytes: number];
 
 export function sumOf(all: Iterable<Amounts | undefined>): Amounts {
-  let [cores, bytes] = [0, 0];
-  for (const each of all) [cores, bytes] = [cores + (each?.cores ?? 0), bytes + (each?.bytes ?? 0)];
+  let cores = 0;
+  let bytes = 0;
+  for (const each of all) {
+    cores = cores + (each?.cores ?? 0);
+    bytes = bytes + (each?.bytes ?? 0);
+  }
   return { cores, bytes };
 }
 
@@ -57,10 +61,8 @@ const minuteMs = 60_000;
 export function sumOfSeries(all: readonly (readonly Point[])[]): readonly Point[] {
   const series = all.filter((points) => points.length > 0);
   if (series.length <= 1) return series[0] ?? [];
-  const [firstMs, lastMs] = [
-    Math.min(...series.map((each) => each[0]![0])),
-    Math.max(...series.map((each) => each.at(-1)![0])),
-  ];
+  const firstMs = Math.min(...series.map((each) => each[0]![0]));
+  const lastMs = Math.max(...series.map((each) => each.at(-1)![0]));
   const next = series.map(() => 0);
   const sums: Point[] = [];
   for (

@@ -20,7 +20,8 @@ export interface Change extends Version {
 export function changesOf(versions: readonly Version[], hasStatus: boolean): readonly Change[] {
   const compared = (object: KubeObject) => withoutBookkeeping(object, hasStatus ? "with status" : "without status");
   return versions.flatMap((version, at) => {
-    const [before, after] = [versions[at + 1]?.object, version.object];
+    const before = versions[at + 1]?.object;
+    const after = version.object;
     const fields = before && after ? differences(compared(before), compared(after), 2) : [];
     return before && after && fields.length === 0 ? [] : [{ ...version, before, fields }];
   });

@@ -108,7 +108,8 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
     startControllers: (names) =>
       started(
         startControllers({
-          ...{ world, names },
+          world,
+          names,
           clientFor: (name) => clientAs(controllerUser(name)),
           options: { rootCa: "", clusterCidr },
         }),
@@ -134,8 +135,15 @@ async function serve({ world, limits }: ControlPlaneOptions, { storage }: Member
     nodePortRange: { first: 30_000, last: 32_767 },
     advertise: { addresses: [], port: 6443 },
     version: {
-      ...{ major: "1", minor: "37", gitVersion: "v1.37.2", gitCommit: "", gitTreeState: "clean", buildDate: "" },
-      ...{ goVersion: "", compiler: "bun", platform: "linux" },
+      major: "1",
+      minor: "37",
+      gitVersion: "v1.37.2",
+      gitCommit: "",
+      gitTreeState: "clean",
+      buildDate: "",
+      goVersion: "",
+      compiler: "bun",
+      platform: "linux",
     },
     kubelet: { request: noKubelet, upgrade: noKubelet },
     controllerRules: controllerPermissions(),

@@ -98,7 +98,12 @@ export async function runMillion(options: MillionOptions): Promise<MillionFigure
     const requests = plane.requests() - before.requests;
     const store = plane.store();
     return {
-      ...{ nodes, deployments, pods, members, batches, services },
+      nodes,
+      deployments,
+      pods,
+      members,
+      batches,
+      services,
       seconds: round(seconds),
       podsPerSecond: round(pods / seconds),
       podsPerSecondByTenth: tenths(samples, pods),
@@ -208,8 +213,11 @@ async function violationsOf(client: Client, pods: number): Promise<readonly stri
   let running = 0;
   const abort = new AbortController();
   const events = client.watch(podResource, {
-    ...{ namespace, sendInitialEvents: true, resourceVersionMatch: "NotOlderThan" as const },
-    ...{ allowWatchBookmarks: true, signal: abort.signal },
+    namespace,
+    sendInitialEvents: true,
+    resourceVersionMatch: "NotOlderThan" as const,
+    allowWatchBookmarks: true,
+    signal: abort.signal,
   });
   for await (const { type, object } of events) {
     if (type === "BOOKMARK") break;

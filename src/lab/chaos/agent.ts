@@ -67,7 +67,12 @@ export class Agent<Place extends Machine = SegmentMachine> {
 
   #flags({ name, address }: Machine): readonly string[] {
     return [
-      ...["--data-dir", this.dataDirectory, "--node-name", name, "--etcd-listen", address],
+      "--data-dir",
+      this.dataDirectory,
+      "--node-name",
+      name,
+      "--etcd-listen",
+      address,
       ...(this.#options.flags ?? withoutPods),
     ];
   }

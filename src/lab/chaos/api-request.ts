@@ -18,7 +18,9 @@ export function requestsOf(agent: Agent<Machine>): ApiRequest {
   const credentials = { ca: agent.pem("ca.crt"), cert: agent.pem("admin.crt"), key: agent.pem("admin.key") };
   return (address, path, { method, body, contentType = "application/json" }) =>
     fetch(`https://${address}:6443${path}`, {
-      ...{ method, keepalive: false, signal: AbortSignal.timeout(timeoutMs) },
+      method,
+      keepalive: false,
+      signal: AbortSignal.timeout(timeoutMs),
       ...(body === undefined ? {} : { body }),
       tls: { ...credentials, serverName: "kubernetes" },
       headers: { connection: "close", "content-type": contentType },

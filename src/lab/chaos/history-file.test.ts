@@ -9,7 +9,10 @@ const request = { compare: [], success: [{ type: "put", key: kv.key, value } as 
 function operation(revision: number): Operation {
   const response = { succeeded: true, responses: [{ type: "put" } as const], revision };
   return {
-    ...{ client: "a", member: 1, invokedMs: 10, returnedMs: 30 },
+    client: "a",
+    member: 1,
+    invokedMs: 10,
+    returnedMs: 30,
     asked: { type: "txn", request },
     answer: { type: "txn", response },
   };

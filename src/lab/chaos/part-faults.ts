@@ -97,8 +97,13 @@ const fail = (name: string, part: PartName): Fault => ({
 });
 
 const faults: readonly Fault[] = [
-  ...[kill("kubelet"), kill("services"), stop("kubelet"), stop("services"), fail("scheduler", "scheduler")],
-  ...[fail("controller deployment-controller", "controllers"), fail("controller endpointslice-controller", "pods")],
+  kill("kubelet"),
+  kill("services"),
+  stop("kubelet"),
+  stop("services"),
+  fail("scheduler", "scheduler"),
+  fail("controller deployment-controller", "controllers"),
+  fail("controller endpointslice-controller", "pods"),
 ];
 
 export async function runPartFaults(options: PartFaultsOptions): Promise<PartFaultsReport> {
@@ -164,11 +169,9 @@ export function judge(
     }
     if (others.length < answersMin) violations.push(`${name}: only ${others.length} answers, which proves nothing`);
     return {
-      ...{
-        name,
-        requests: own.length,
-        ownErrors: own.filter((each) => isOwn(each) && each.error !== undefined).length,
-      },
+      name,
+      requests: own.length,
+      ownErrors: own.filter((each) => isOwn(each) && each.error !== undefined).length,
       longestMsDuringOthers: Math.round(Math.max(0, ...others.map(({ tookMs }) => tookMs))),
     };
   });

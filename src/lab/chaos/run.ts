@@ -87,7 +87,10 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     const startedMs = world.clock.monotonicMs();
     const hits: Record<string, number> = {};
     const context: FaultContext = {
-      ...{ world, random: random.fork("faults"), agents, small },
+      world,
+      random: random.fork("faults"),
+      agents,
+      small,
       leader: () => cluster.leader(),
       token: async () => (await cluster.anyAgent().run(["token", "create", "--uses", "0"])).trim(),
     };
@@ -124,7 +127,13 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     if (Object.keys(hits).length === 0) violations.push("nothing went wrong: it proves nothing");
     if (options.historyFile) writeFileSync(options.historyFile, packHistory(operations, store.watches, model));
     return {
-      ...{ seed, nodes, seconds, faults: hits, leaderChanges: cluster.leaderChanges, healedMs, violations },
+      seed,
+      nodes,
+      seconds,
+      faults: hits,
+      leaderChanges: cluster.leaderChanges,
+      healedMs,
+      violations,
       store: {
         operations: operations.length,
         acknowledgedWrites: store.acknowledgedWrites,

@@ -115,7 +115,10 @@ export class Segment implements Disposable {
       }
     });
     return {
-      ...{ number, name: `m${number}`, address: addresses[0]!, addresses },
+      number,
+      name: `m${number}`,
+      address: addresses[0]!,
+      addresses,
       inside: (command) => ["nsenter", `--net=/proc/${process.pid}/fd/${fd}`, "--", ...command],
       run: (body) => inNetworkNamespace(fd, body),
       setConnected(isConnected) {

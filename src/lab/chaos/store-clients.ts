@@ -96,7 +96,11 @@ export class StoreClients {
   ): Promise<Answer> {
     const { clock } = this.#world;
     const operation: Operation = {
-      ...{ client, member: agent.machine.number, asked, invokedMs: clock.monotonicMs(), returnedMs: undefined },
+      client,
+      member: agent.machine.number,
+      asked,
+      invokedMs: clock.monotonicMs(),
+      returnedMs: undefined,
       answer: { type: "unknown", why: "no answer in time" },
     };
     this.operations.push(operation);

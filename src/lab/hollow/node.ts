@@ -41,7 +41,12 @@ export function nodeObject({ name, labels, taints, resources }: HollowNode, nowM
       allocatable: { ...resources },
       conditions: [readyCondition(nowMs)],
       nodeInfo: {
-        ...{ machineID: "", systemUUID: "", bootID: "", kernelVersion: "", osImage: "", kubeProxyVersion: "" },
+        machineID: "",
+        systemUUID: "",
+        bootID: "",
+        kernelVersion: "",
+        osImage: "",
+        kubeProxyVersion: "",
         containerRuntimeVersion: "hollow://1",
         kubeletVersion: kubernetesTag,
         operatingSystem: "linux",

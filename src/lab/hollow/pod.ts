@@ -60,7 +60,9 @@ export function runningStatus(pod: Pod, nowMs: number, { ip, isReady }: { ip?: s
     conditions: conditions(now, isReady, isReady ? undefined : "ContainersNotReady"),
     ...(ip === undefined ? {} : { startTime: now, podIP: ip, podIPs: [{ ip }] }),
     containerStatuses: containerStatuses(pod, (known) => ({
-      ...{ state: known?.state?.running ? known.state : state, ready: isReady, started: true },
+      state: known?.state?.running ? known.state : state,
+      ready: isReady,
+      started: true,
     })),
   };
 }
@@ -79,7 +81,10 @@ export function finishedStatus(pod: Pod, exitCode: number, nowMs: number): PodSt
       phase: "Running",
       conditions: conditions(now, false, "ContainersNotReady"),
       containerStatuses: containerStatuses(pod, (known) => ({
-        ...{ state: { waiting }, lastState: ended(known), ready: false, started: false },
+        state: { waiting },
+        lastState: ended(known),
+        ready: false,
+        started: false,
         restartCount: (known?.restartCount ?? 0) + 1,
       })),
     };
@@ -121,7 +126,12 @@ function containerStatuses(
   return spec!.containers.map(({ name, image = "" }) => {
     const known = status?.containerStatuses?.find((each) => each.name === name);
     return {
-      ...{ name, image, imageID: "", lastState: {}, restartCount: 0, ready: false },
+      name,
+      image,
+      imageID: "",
+      lastState: {},
+      restartCount: 0,
+      ready: false,
       ...known,
       ...change(known),
     };

@@ -95,7 +95,11 @@ export class Clients {
   async #ask(client: string, machine: Machine, asked: Asked): Promise<Answer> {
     const { timeline, cluster } = this.#options;
     const operation: Operation = {
-      ...{ client, member: machine.id, asked, invokedMs: timeline.nowMs, returnedMs: undefined },
+      client,
+      member: machine.id,
+      asked,
+      invokedMs: timeline.nowMs,
+      returnedMs: undefined,
       answer: { type: "unknown", why: "the run ended" },
     };
     this.operations.push(operation);

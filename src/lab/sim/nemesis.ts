@@ -178,7 +178,8 @@ export class Nemesis {
     const { cluster, network, timeline } = this.#options;
     const ids = cluster.usable.map(({ id }) => id);
     if (ids.length < 2) return false;
-    const [from, to] = [random.pick(ids), random.pick(ids)];
+    const from = random.pick(ids);
+    const to = random.pick(ids);
     network.slow(from, to, random.between(20, 800));
     timeline.after(random.between(500, 6_000), () => network.slow(from, to, 0));
     return true;

@@ -79,7 +79,9 @@ export class Simulation {
     const profile = (this.#profile = options.adjust?.(drawn) ?? drawn);
     const trace = (text: string): void => options.trace?.(timeline.nowMs, text);
     const network = (this.#network = new SimNetwork({
-      ...{ timeline, random: random.fork("network"), profile: profile.network },
+      timeline,
+      random: random.fork("network"),
+      profile: profile.network,
       onSend: (from, to, message) => {
         this.#raft.says(from, to, message);
         if (isVote(message)) timeline.after(0, () => this.#cluster.machines.get(from)!.voteSent());
@@ -287,7 +289,8 @@ export class Simulation {
     checkLeases(leases, this.#model, this.#profile.clockDriftMax);
     const count = (type: "txn" | "range"): number =>
       operations.filter(({ client, answer }) => client !== probe && answer.type === type).length;
-    const [writes, reads] = [count("txn"), count("range")];
+    const writes = count("txn");
+    const reads = count("range");
     demand(
       writes >= writesMin && writes + reads >= answersMin,
       () => `vacuous: ${writes} writes and ${reads} reads were answered`,
@@ -318,7 +321,12 @@ export class Simulation {
         watches: watches.length,
         told,
         leases: leases.length,
-        ...{ sent, lost, doubled, blocked, streams, brokenStreams },
+        sent,
+        lost,
+        doubled,
+        blocked,
+        streams,
+        brokenStreams,
         ...Object.fromEntries(this.#nemesis.counts),
         ...Object.fromEntries(this.#counts),
       },

@@ -40,7 +40,9 @@ function acmeServer({ isValid = true, lostNonces = 0 } = {}) {
   const refuse = (type: string, detail: string) =>
     answer({ type: `urn:ietf:params:acme:error:${type}`, detail }, { status: 400 });
   const order = (status: string) => ({
-    ...{ status, authorizations: [`${server}/authz`], finalize: `${server}/finalize` },
+    status,
+    authorizations: [`${server}/authz`],
+    finalize: `${server}/finalize`,
     ...(status === "valid" ? { certificate: `${server}/certificate` } : {}),
   });
   const routes: Record<string, () => Response> = {

@@ -6,7 +6,10 @@ function start() {
   const world = createFakeWorld();
   const state = { isBroken: false, isIntact: true, applied: [] as ("all" | "changes")[] };
   const loop = new ApplyLoop({
-    ...{ world, log: world.log, what: "rules", verifyMs: 5_000 },
+    world,
+    log: world.log,
+    what: "rules",
+    verifyMs: 5_000,
     isIntact: () => state.isIntact,
     apply(everything) {
       if (state.isBroken) throw new Error("refused");

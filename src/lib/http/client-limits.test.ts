@@ -21,7 +21,9 @@ test("with too many connections, the address that has the most loses its oldest"
 
 test("with too many unsent bytes, the address that has the most loses its largest connection", () => {
   const { limits, ended, open } = setUp();
-  const [a, b1, b2] = [open("a1"), open("b1"), open("b2")];
+  const a = open("a1");
+  const b1 = open("b1");
+  const b2 = open("b2");
   limits.setUnsent(b1, 25);
   limits.setUnsent(b2, 35);
   limits.setUnsent(a, 40);

@@ -15,7 +15,10 @@ export async function createChallengeCertificate(request: {
   const keys = await crypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", Buffer.from(request.keyAuthorization)));
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    ...{ serialNumber: randomSerial(), name: "CN=ACME challenge", signingAlgorithm, keys },
+    serialNumber: randomSerial(),
+    name: "CN=ACME challenge",
+    signingAlgorithm,
+    keys,
     notBefore: new Date(request.nowMs - backdateMs),
     notAfter: new Date(request.nowMs + validMs),
     extensions: [

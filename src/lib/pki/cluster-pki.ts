@@ -130,8 +130,19 @@ export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promis
       options.peer && files.leaf("peer", peerCa, options.peer),
     ]);
   return {
-    ...{ ca, kubeletCa, apiServer, kubeletServer, kubeletClient, frontProxyCa, frontProxyClient, admin },
-    ...{ etcdCa, etcdServer, etcdClient, peerCa, peer },
+    ca,
+    kubeletCa,
+    apiServer,
+    kubeletServer,
+    kubeletClient,
+    frontProxyCa,
+    frontProxyClient,
+    admin,
+    etcdCa,
+    etcdServer,
+    etcdClient,
+    peerCa,
+    peer,
     tokenKeys: splitPem(files.key(tokenKeyName)),
     nodeKey: files.key("node"),
   };

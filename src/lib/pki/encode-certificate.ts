@@ -31,7 +31,10 @@ export function encodeAuthority(key: string, content: CertificateContent): strin
   const subjectPublicKeyInfo = publicKeyInfoOf(key);
   const { keyCertSign, cRLSign } = asn.KeyUsageFlags;
   return signed(key, {
-    ...{ subject, issuer: subject, subjectPublicKeyInfo, validity: validityOf(content, Infinity) },
+    subject,
+    issuer: subject,
+    subjectPublicKeyInfo,
+    validity: validityOf(content, Infinity),
     extensions: new asn.Extensions([
       critical(asn.id_ce_basicConstraints, new asn.BasicConstraints({ cA: true, pathLenConstraint: 0 })),
       critical(asn.id_ce_keyUsage, new asn.KeyUsage(keyCertSign | cRLSign)),

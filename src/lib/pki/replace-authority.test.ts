@@ -44,14 +44,17 @@ test("a certificate names the authority that has signed it", async () => {
   const { certificate } = await issueCertificate(next, { ...request, ...times });
   const facts = describeCertificate(certificate, old.certificate + next.certificate);
   expect(facts).toMatchObject({
-    ...{ commonName: "x", names: ["a.b", "10.0.0.1"], notAfterMs: times.nowMs + 10 * 86_400_000 },
+    commonName: "x",
+    names: ["a.b", "10.0.0.1"],
+    notAfterMs: times.nowMs + 10 * 86_400_000,
     issuer: describeCertificate(next.certificate, "").fingerprint,
   });
   expect(describeCertificate(certificate, old.certificate).issuer).toBe("");
 });
 
 test("a sealed text can be read with the key for which it was sealed, if it was not changed", () => {
-  const [owner, other] = [createKey(), createKey()];
+  const owner = createKey();
+  const other = createKey();
   const sealed = seal(owner.publicKey, old.key);
   expect(unseal(owner.key, sealed)).toBe(old.key);
   expect(() => unseal(other.key, sealed)).toThrow();

@@ -30,7 +30,8 @@ test.skipIf(!openssl)("OpenSSL verifies them strictly, each for its purpose only
   const caFile = file("ca.pem", ca.certificate);
   const verify = (certificate: string, purpose: string) =>
     Bun.spawnSync([openssl!, "verify", "-x509_strict", "-purpose", purpose, "-CAfile", caFile, certificate]).exitCode;
-  const [serverFile, clientFile] = [file("server.pem", server.certificate), file("client.pem", client.certificate)];
+  const serverFile = file("server.pem", server.certificate);
+  const clientFile = file("client.pem", client.certificate);
   expect([verify(serverFile, "sslserver"), verify(clientFile, "sslclient")]).toEqual([0, 0]);
   expect(verify(serverFile, "sslclient")).not.toBe(0);
   expect(verify(clientFile, "sslserver")).not.toBe(0);

@@ -60,11 +60,9 @@ export async function* placeContent(
       }
       const piece = chunk.subarray(0, Math.min(length, chunk.byteLength));
       yield [offset, piece];
-      [offset, length, chunk] = [
-        offset + piece.byteLength,
-        length - piece.byteLength,
-        chunk.subarray(piece.byteLength),
-      ];
+      offset = offset + piece.byteLength;
+      length = length - piece.byteLength;
+      chunk = chunk.subarray(piece.byteLength);
     }
   }
 }

@@ -19,7 +19,8 @@ test("names of any length and contents of any size come back, also if a content 
 });
 
 test("the program tar reads long names and long links", async () => {
-  const [name, target] = ["n".repeat(300), "t".repeat(200)];
+  const name = "n".repeat(300);
+  const target = "t".repeat(200);
   const archive = Buffer.concat(await Array.fromAsync(writeTar([{ type: "symlink", name, target, mode: 0o777 }])));
   expect(Bun.spawnSync(["tar", "-tvf", "-"], { stdin: archive }).stdout.toString()).toEndWith(
     ` ${name} -> ${target}\n`,

@@ -8,7 +8,11 @@ export type NewEntry = { readonly name: string; readonly mode: number } & (
 );
 
 export const fileEntry = (name: string, mode: number, content: Uint8Array): NewEntry => ({
-  ...{ type: "file", name, mode, size: content.byteLength, read: () => [content] },
+  type: "file",
+  name,
+  mode,
+  size: content.byteLength,
+  read: () => [content],
 });
 
 export async function* writeTar(entries: Iterable<NewEntry>): AsyncIterable<Uint8Array> {

@@ -12,9 +12,12 @@ const packetBytes = 28;
 export function encodeArp({ operation, sender, target }: NeighbourPacket): Uint8Array {
   return Uint8Array.of(
     ...header,
-    ...[0, operation === "request" ? 1 : 2],
-    ...[...sender.hardwareAddress, ...ipBytes(sender.address)],
-    ...[...target.hardwareAddress, ...ipBytes(target.address)],
+    0,
+    operation === "request" ? 1 : 2,
+    ...sender.hardwareAddress,
+    ...ipBytes(sender.address),
+    ...target.hardwareAddress,
+    ...ipBytes(target.address),
   );
 }
 

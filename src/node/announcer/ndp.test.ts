@@ -3,7 +3,8 @@ import fc from "fast-check";
 import { decodeNdp, encodeNdp } from "./ndp.ts";
 import { announcement, answerTo, question } from "./packets.ts";
 
-const [own, other] = [Uint8Array.of(2, 0, 0, 0, 0, 1), Uint8Array.of(2, 0, 0, 0, 0, 2)];
+const own = Uint8Array.of(2, 0, 0, 0, 0, 1);
+const other = Uint8Array.of(2, 0, 0, 0, 0, 2);
 const address = "2001:db8::12:3456";
 
 test("a question goes to the group of the address, and its answer names the machine that has it", () => {

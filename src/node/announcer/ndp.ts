@@ -44,11 +44,28 @@ export function encodeNdp(
   // Only the answer to a multicast solicitation must name its hardware address.
   const group = isQuestion ? solicitedNodeGroup(target.address) : allNodes;
   const bytes = Uint8Array.of(
-    ...[0x60, 0, 0, 0, 0, 32, icmpv6, hopLimit],
-    ...[...ipBytes(isQuestion ? own : sender.address), ...ipBytes(isSolicited ? target.address : group)],
-    ...[types[kind], 0, 0, 0, isQuestion ? 0 : flags.override | (isSolicited ? flags.solicited : 0), 0, 0, 0],
+    0x60,
+    0,
+    0,
+    0,
+    0,
+    32,
+    icmpv6,
+    hopLimit,
+    ...ipBytes(isQuestion ? own : sender.address),
+    ...ipBytes(isSolicited ? target.address : group),
+    types[kind],
+    0,
+    0,
+    0,
+    isQuestion ? 0 : flags.override | (isSolicited ? flags.solicited : 0),
+    0,
+    0,
+    0,
     ...ipBytes(isQuestion ? target.address : sender.address),
-    ...[options[kind], 1, ...sender.hardwareAddress],
+    options[kind],
+    1,
+    ...sender.hardwareAddress,
   );
   new DataView(bytes.buffer).setUint16(at.checksum, checksum(bytes));
   return { bytes, to: hardwareAddressOf(group) };

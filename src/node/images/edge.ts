@@ -23,7 +23,9 @@ export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, t
       const url = `https://${joinHostPort(address, port)}/images/blobs/${digest}`;
       // A redirect would let a stolen node send this node's certificate to another kubelet.
       const result = fetch(url, {
-        ...{ redirect: "manual", decompress: false, signal: giveUp.signal },
+        redirect: "manual",
+        decompress: false,
+        signal: giveUp.signal,
         tls: { ...tls, serverName: nodeName },
       });
       const response = await within(clock, pace.periodMs, { result, late: undefined }).catch((error: unknown) => {

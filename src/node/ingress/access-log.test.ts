@@ -5,8 +5,13 @@ import type { RequestRecord } from "./recorded-stream.ts";
 
 const record = (target: string): RequestRecord => ({
   head: { method: "GET", authority: "a.test", target, headers: [["user-agent", '"\\']], hasBody: false },
-  ...{ clientAddress: "192.0.2.1", owner: "Ingress n/web", endpoint: { address: "10.42.0.2", port: 80, local: true } },
-  ...{ status: 200, receivedBytes: 0, sentBytes: 5, durationMs: 1.234 },
+  clientAddress: "192.0.2.1",
+  owner: "Ingress n/web",
+  endpoint: { address: "10.42.0.2", port: 80, local: true },
+  status: 200,
+  receivedBytes: 0,
+  sentBytes: 5,
+  durationMs: 1.234,
 });
 
 test("a line is JSON, and has no query", async () => {
@@ -19,8 +24,17 @@ test("a line is JSON, and has no query", async () => {
   await log.close();
   expect(lines.map((line) => JSON.parse(line))).toEqual([
     {
-      ...{ time: expect.any(String), client: "192.0.2.1", method: "GET", host: "a.test", path: "/a", status: 200 },
-      ...{ durationMs: 1.2, receivedBytes: 0, sentBytes: 5, route: "Ingress n/web", endpoint: "10.42.0.2:80" },
+      time: expect.any(String),
+      client: "192.0.2.1",
+      method: "GET",
+      host: "a.test",
+      path: "/a",
+      status: 200,
+      durationMs: 1.2,
+      receivedBytes: 0,
+      sentBytes: 5,
+      route: "Ingress n/web",
+      endpoint: "10.42.0.2:80",
       userAgent: '"\\',
     },
   ]);

@@ -51,7 +51,8 @@ export class AccessLog {
 
   async #write(): Promise<void> {
     const lines = this.#waiting;
-    [this.#waiting, this.#waitingSize] = [[], 0];
+    this.#waiting = [];
+    this.#waitingSize = 0;
     if (lines.length > 0) await this.#output.write(lines).catch((error: unknown) => this.#lose(lines.length, error));
   }
 

@@ -14,7 +14,8 @@ export function chooseEndpoint(endpoints: readonly Backend[], { load, random }: 
   if (length < 2) return endpoints[0];
   const first = Math.floor(random() * length);
   const second = (first + 1 + Math.floor(random() * (length - 1))) % length;
-  const [a, b] = [endpoints[first]!, endpoints[second]!];
+  const a = endpoints[first]!;
+  const b = endpoints[second]!;
   return load(b) < load(a) ? b : a;
 }
 
@@ -27,7 +28,10 @@ export function chooseForClient(endpoints: readonly Backend[], client: string): 
   let bestRank = -1;
   for (const endpoint of endpoints) {
     const rank = hash(`${client} ${endpoint.address}:${endpoint.port}`);
-    if (rank > bestRank) [best, bestRank] = [endpoint, rank];
+    if (rank > bestRank) {
+      best = endpoint;
+      bestRank = rank;
+    }
   }
   return best;
 }

@@ -11,7 +11,10 @@ function start(isHttp2: boolean) {
   const world = createFakeWorld();
   const seen: (number | string)[] = [];
   const writer = (name: string): BodyWriter & { isFull: boolean } => ({
-    ...{ write: nothing, end: nothing, consume: nothing, isFull: false },
+    write: nothing,
+    end: nothing,
+    consume: nothing,
+    isFull: false,
     abort: () => void seen.push(`${name} aborted`),
   });
   const server = writer("server");
@@ -20,7 +23,13 @@ function start(isHttp2: boolean) {
     { method: "POST", authority: "a", target: "/", headers: [], hasBody: true },
     { ...writer("client"), respond: ({ status }) => void seen.push(status) },
     {
-      ...{ world, isHttp2, timeoutMs: 10_000, bodyBytesMax: 3, onStart: nothing, onOver: nothing, onLost: nothing },
+      world,
+      isHttp2,
+      timeoutMs: 10_000,
+      bodyBytesMax: 3,
+      onStart: nothing,
+      onOver: nothing,
+      onLost: nothing,
       upstream: { request: (_server, _head, given) => ((events = given), server) },
       choose: () => ({ address: "10.0.0.1", port: 80, local: true }),
       changeResponse: (headers) => headers,

@@ -4,7 +4,11 @@ import type { PathChange, Route } from "../../api/routing/index.ts";
 import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
 
 const route = (path: string, change?: PathChange): Route => ({
-  ...{ owner: "", host: "", path: { type: "prefix", value: path }, backends: [], needsTls: false },
+  owner: "",
+  host: "",
+  path: { type: "prefix", value: path },
+  backends: [],
+  needsTls: false,
   filters: { rewrite: { path: change } },
 });
 const head = (target: string) => ({ method: "GET", authority: "a.test:8080", target, headers: [], hasBody: false });

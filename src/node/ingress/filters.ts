@@ -14,7 +14,14 @@ export function chooseBackend(backends: readonly WeightedBackend[], random: () =
 
 /** Where a message ends and who it is for is not for routes to say. Others could then smuggle requests. */
 const ofMessage: ReadonlySet<string> = new Set([
-  ...["connection", "content-length", "host", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade"],
+  "connection",
+  "content-length",
+  "host",
+  "keep-alive",
+  "te",
+  "trailer",
+  "transfer-encoding",
+  "upgrade",
 ]);
 
 export function changeHeaders(headers: readonly Header[], change: HeaderChange | undefined): readonly Header[] {

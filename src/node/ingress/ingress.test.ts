@@ -5,29 +5,25 @@ import { chooseEndpoint, chooseForClient } from "./choose-endpoint.ts";
 import { hostOf, pathOf } from "./request-target.ts";
 
 const endpoints: readonly Backend[] = Array.from({ length: 10 }, (_, index) => ({
-  ...{ address: `10.42.0.${index}`, port: 80, local: true },
+  address: `10.42.0.${index}`,
+  port: 80,
+  local: true,
 }));
 
 test("routes see paths as servers understand them", () => {
   const table: readonly (readonly [string, string | undefined])[] = [
-    ...([
-      ["/a?b/../c", "/a"],
-      ["/a%62", "/ab"],
-      ["/a/../b", "/b"],
-      ["/a/./b", "/a/b"],
-      ["/a/..", "/"],
-    ] as const),
-    ...([
-      ["/public/..%2fadmin", "/admin"],
-      ["/public/%2e%2e/admin", "/admin"],
-      ["/../../x", "/x"],
-    ] as const),
-    ...([
-      ["/a/b/..", "/a/"],
-      ["/.well-known/x", "/.well-known/x"],
-      ["/%zz", undefined],
-      ["*", "*"],
-    ] as const),
+    ["/a?b/../c", "/a"],
+    ["/a%62", "/ab"],
+    ["/a/../b", "/b"],
+    ["/a/./b", "/a/b"],
+    ["/a/..", "/"],
+    ["/public/..%2fadmin", "/admin"],
+    ["/public/%2e%2e/admin", "/admin"],
+    ["/../../x", "/x"],
+    ["/a/b/..", "/a/"],
+    ["/.well-known/x", "/.well-known/x"],
+    ["/%zz", undefined],
+    ["*", "*"],
   ];
   for (const [target, path] of table) expect([target, pathOf(target)]).toEqual([target, path]);
 });

@@ -351,7 +351,12 @@ const announcedBytes = ({ headers }: RequestHead): number =>
 
 /** What clients send under these names could be forged. */
 const ofProxy: ReadonlySet<string> = new Set([
-  ...["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto", "x-real-ip"],
+  "forwarded",
+  "x-forwarded-for",
+  "x-forwarded-host",
+  "x-forwarded-port",
+  "x-forwarded-proto",
+  "x-real-ip",
 ]);
 
 function forwarded(head: RequestHead, { address, port, isSecure }: Client): RequestHead {
@@ -377,6 +382,8 @@ function answer(stream: ServerStream, { status, headers, body }: Answer): BodyEv
   }
   return {
     onData: ({ length: count }) => stream.consume(count),
-    ...{ onEnd: () => undefined, onDrained: () => undefined, onAborted: () => undefined },
+    onEnd: () => undefined,
+    onDrained: () => undefined,
+    onAborted: () => undefined,
   };
 }

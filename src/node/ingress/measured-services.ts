@@ -41,7 +41,8 @@ export class MeasuredServices {
   ofOneVersion(service: string, endpoints: readonly Backend[], draw: () => number): readonly Backend[] {
     const newPods = this.traffic.get(service)?.spec.newPods;
     if (newPods?.percent === undefined) return endpoints;
-    const [addresses, wantsNew] = [this.#addressesOf(newPods), 100 * draw() < newPods.percent];
+    const addresses = this.#addressesOf(newPods);
+    const wantsNew = 100 * draw() < newPods.percent;
     const chosen = endpoints.filter(({ address }) => addresses.has(address) === wantsNew);
     return chosen.length > 0 ? chosen : endpoints;
   }

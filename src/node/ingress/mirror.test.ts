@@ -7,7 +7,9 @@ import { startCopy, withCopies } from "./mirror.ts";
 function recorder(room = Infinity) {
   const calls: string[] = [];
   const writer = {
-    ...{ end: () => void calls.push("end"), abort: () => void calls.push("abort"), consume: () => undefined },
+    end: () => void calls.push("end"),
+    abort: () => void calls.push("abort"),
+    consume: () => undefined,
     write: (bytes: Uint8Array) => void calls.push(new TextDecoder().decode(bytes)),
     get isFull() {
       return calls.length >= room;
@@ -15,13 +17,17 @@ function recorder(room = Infinity) {
   };
   const events: BodyEvents = {
     onData: writer.write,
-    ...{ onEnd: writer.end, onDrained: () => undefined, onAborted: writer.abort },
+    onEnd: writer.end,
+    onDrained: () => undefined,
+    onAborted: writer.abort,
   };
   return { calls, writer, events };
 }
 
 test("copies get the body, and a slow one does not hold up the exchange", () => {
-  const [exchange, copy, slow] = [recorder(), recorder(), recorder(1)];
+  const exchange = recorder();
+  const copy = recorder();
+  const slow = recorder(1);
   const body = withCopies(exchange.events, [copy.writer, slow.writer]);
   for (const text of ["a", "b", "c"]) body.onData(new TextEncoder().encode(text));
   body.onEnd([]);
@@ -36,7 +42,8 @@ test("a copy without a response is given up", () => {
   const head = { method: "GET", authority: "a", target: "/", headers: [], hasBody: false };
   const start = () => {
     const { calls, writer } = recorder();
-    let [events, atLimit]: [ResponseEvents | undefined, (() => void) | undefined] = [undefined, undefined];
+    let events: ResponseEvents | undefined = undefined;
+    let atLimit: (() => void) | undefined = undefined;
     const after = (_: number, action: () => void) => {
       atLimit = action;
       return () => void (atLimit = undefined);
@@ -46,7 +53,8 @@ test("a copy without a response is given up", () => {
     startCopy(head, { world, upstream, server: { address: "a", port: 1 } });
     return { calls, events: events!, wait: () => atLimit?.() };
   };
-  const [answered, silent] = [start(), start()];
+  const answered = start();
+  const silent = start();
   answered.events.onResponse({ status: 200, headers: [], hasBody: false });
   answered.wait();
   silent.wait();

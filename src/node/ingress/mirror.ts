@@ -18,7 +18,9 @@ export function startCopy(head: RequestHead, { world, upstream, server }: CopyOp
   const writer: BodyWriter = upstream.request(server, head, {
     onResponse: ({ hasBody }) => (hasBody ? undefined : finish()),
     onData: ({ length }) => writer.consume(length),
-    ...{ onEnd: finish, onAborted: finish, onDrained: () => undefined },
+    onEnd: finish,
+    onAborted: finish,
+    onDrained: () => undefined,
   });
   const cancel = world.clock.after(copyMsMax, () => writer.abort());
   return writer;

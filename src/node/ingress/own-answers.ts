@@ -26,8 +26,13 @@ export interface NotFound {
 export const tooLarge = (bytesMax: number): string => `The body of a request may have ${bytesMax} bytes.`;
 
 const titles = {
-  ...{ 400: "Bad request", 408: "Too slow", 413: "Too large" },
-  ...{ 500: "Not configured", 502: "No answer", 503: "Not available", 504: "No answer in time" },
+  400: "Bad request",
+  408: "Too slow",
+  413: "Too large",
+  500: "Not configured",
+  502: "No answer",
+  503: "Not available",
+  504: "No answer in time",
 };
 
 export type FailureStatus = keyof typeof titles;

@@ -121,7 +121,10 @@ const statusPeriodMs = 5 * 60_000;
 const minuteMs = 60_000;
 const none = new Map<never, never>();
 const defaultThresholds: readonly Threshold[] = thresholdsOf({
-  ...{ hard: defaultHardThresholds, soft: none, softGracePeriodMs: none, minimumReclaim: none },
+  hard: defaultHardThresholds,
+  soft: none,
+  softGracePeriodMs: none,
+  minimumReclaim: none,
 });
 const defaultEviction: EvictionPolicy = {
   thresholds: defaultThresholds,
@@ -154,14 +157,16 @@ export function createKubelet(options: KubeletOptions): Kubelet {
 
   const allPods = () => [...[...pods.list()].filter((pod) => !isMirrorPod(pod)), ...(parts.staticPods?.pods ?? [])];
   const reports = createReports({
-    ...{ world: options.world, nodeName: options.nodeName, version: options.version, host: options.host, measured },
-    ...{
-      probes: parts.probeCounts,
-      terminations: parts.terminations,
-      machine: parts.machine,
-      claimsOf: parts.claimsOf,
-      moreMetrics: options.moreMetrics,
-    },
+    world: options.world,
+    nodeName: options.nodeName,
+    version: options.version,
+    host: options.host,
+    measured,
+    probes: parts.probeCounts,
+    terminations: parts.terminations,
+    machine: parts.machine,
+    claimsOf: parts.claimsOf,
+    moreMetrics: options.moreMetrics,
     pods: allPods,
   });
 
@@ -224,7 +229,8 @@ export function createKubelet(options: KubeletOptions): Kubelet {
       world: { ...options.world, log },
       client: options.client,
       nodeName: options.nodeName,
-      ...{ runtime, host: options.host },
+      runtime,
+      host: options.host,
       pods: allPods,
       runtimePod: (uid) => runtimeCache.pod(uid),
       localVolumes: parts.volumePlugins.local,
@@ -301,14 +307,26 @@ function createParts(options: KubeletOptions) {
   const call = options.callPlugin ?? createPluginCall(world);
   const root = options.driverDirectory ?? directory;
   const plugins = new PluginRegistry({
-    ...{ world, host, call },
+    world,
+    host,
+    call,
     directory: `${root}/plugins_registry`,
     onRegistered() {
       for (const pod of workers.pods) workers.get(pod.metadata.uid)?.referencesChanged();
     },
   });
   const volumePlugins = createStorage({
-    ...{ world, client, host, events, references, plugins, call, nodeName, root, directory, podDirectory },
+    world,
+    client,
+    host,
+    events,
+    references,
+    plugins,
+    call,
+    nodeName,
+    root,
+    directory,
+    podDirectory,
     node: (): Node | undefined => nodeAgent.node,
     pods: () => pods.list(),
     onInUseChanged: (): void => void nodeAgent.refresh(),
@@ -324,17 +342,26 @@ function createParts(options: KubeletOptions) {
   });
   const drivers = new Drivers({ world, client, nodeName, plugins });
   const devices = new PreparedClaims({
-    ...{ world, client, host, drivers, call },
+    world,
+    client,
+    host,
+    drivers,
+    call,
     directory: `${directory}/resource-claims`,
   });
   const images = createImageManager({
-    ...{ world, runtime, events, shared: options.sharedImages },
+    world,
+    runtime,
+    events,
+    shared: options.sharedImages,
     privateImages: new PrivateImages({ host, images: runtime.images, file: `${directory}/private-images.json` }),
     onPulled: () => void nodeAgent.refresh(),
   });
   const probeCounts = new ProbeCounts();
   const probes = createProbeManager({
-    ...{ world, runtime, host },
+    world,
+    runtime,
+    host,
     onChange: (podUid) => workers.get(podUid)?.wake(),
     onRun: (run) => probeCounts.add(run),
     onProblem({ podUid, container, kind, ok, output }) {
@@ -348,12 +375,16 @@ function createParts(options: KubeletOptions) {
   const onWritten = (pod: Pod) => workers.get(pod.metadata.uid) && workers.accept(pod);
   const statuses = createStatusWriter({ world, client, onWritten });
   const fences = new Fences({
-    ...{ log: world.log, client, runtime },
+    log: world.log,
+    client,
+    runtime,
     pods: () => workers.pods,
     sandboxes: async (uid) => (await runtimeCache.pod(uid)).sandboxes,
   });
   const nodeAgent = new NodeAgent({
-    ...{ world, client, statusPeriodMs },
+    world,
+    client,
+    statusPeriodMs,
     facts: async () => ({ ...(await nodeFacts()), volumesInUse: volumePlugins.csi.inUse }),
     leasePeriodMs: options.leasePeriodMs ?? leasePeriodMs,
     leaseDurationSeconds: options.leaseDurationSeconds ?? leaseDurationSeconds,
@@ -363,7 +394,18 @@ function createParts(options: KubeletOptions) {
   const logs = createPodLogs(host, logRoot);
   const features = () => hostInfo!.runtimeVersion;
   const startContainer = createContainerStarter({
-    ...{ world, runtime, host, events, images, volumes, devices, references, names, podDirectory, logs, features },
+    world,
+    runtime,
+    host,
+    events,
+    images,
+    volumes,
+    devices,
+    references,
+    names,
+    podDirectory,
+    logs,
+    features,
     services: () => services.list(),
     machine: () => hostInfo!.machine,
     seccomp: { isDefault: options.seccompDefault ?? true, directory: `${root}/seccomp` },
@@ -371,9 +413,28 @@ function createParts(options: KubeletOptions) {
   const podsApi = new PodsApi();
   const terminations = new TerminationCounts();
   const workers: PodWorkers = new PodWorkers({
-    ...{ world, client, runtime, runtimeCache, host, events, probes, volumes, devices, images, references, statuses },
-    ...{ names, podsDirectory, podDirectory, facts, startContainer },
-    ...{ logRoot, logs, features, podsApi, terminations },
+    world,
+    client,
+    runtime,
+    runtimeCache,
+    host,
+    events,
+    probes,
+    volumes,
+    devices,
+    images,
+    references,
+    statuses,
+    names,
+    podsDirectory,
+    podDirectory,
+    facts,
+    startContainer,
+    logRoot,
+    logs,
+    features,
+    podsApi,
+    terminations,
     podsOfDrivers: () => [...devices.podUids(), ...volumePlugins.csi.podUids()],
     node: () => nodeAgent.node,
     isShuttingDown,
@@ -389,7 +450,10 @@ function createParts(options: KubeletOptions) {
   });
 
   const mirrors: MirrorPods = new MirrorPods({
-    ...{ world, client, pods, statuses },
+    world,
+    client,
+    pods,
+    statuses,
     staticPods: () => staticPods?.pods ?? [],
     node: () => (pods.hasSynced ? nodeAgent.node : undefined),
   });
@@ -410,7 +474,9 @@ function createParts(options: KubeletOptions) {
   const shutdown: NodeShutdown | undefined =
     options.shutdown &&
     new NodeShutdown({
-      ...{ world, events, ...options.shutdown },
+      world,
+      events,
+      ...options.shutdown,
       workers: () => workers.counted,
       written: (uid) => statuses.written(uid),
       onChange: () => void nodeAgent.refresh(),
@@ -420,13 +486,21 @@ function createParts(options: KubeletOptions) {
   const evictable = () => workers.evictable;
   const storage = new StorageWatch({ world, measurePod, pods: evictable });
   const imageCollector = new ImageCollector({
-    ...{ world, runtime, events, directory },
+    world,
+    runtime,
+    events,
+    directory,
     policy: options.imageGarbageCollection ?? defaultImagePolicy,
     pods: () => evictable().map(({ pod }) => pod),
     onRemoved: () => void nodeAgent.refresh(),
   });
   const eviction: EvictionManager = new EvictionManager({
-    ...{ world, runtime, events, directory, measurePod, pods: evictable },
+    world,
+    runtime,
+    events,
+    directory,
+    measurePod,
+    pods: evictable,
     policy: options.eviction ?? defaultEviction,
     async reclaimDisk() {
       await workers.removeEndedContainers();
@@ -436,7 +510,8 @@ function createParts(options: KubeletOptions) {
   });
 
   async function readHostInfo(): Promise<void> {
-    const [machine, dns] = [await host.machine(), await host.resolvConf()];
+    const machine = await host.machine();
+    const dns = await host.resolvConf();
     await runtime.start();
     const capacity = options.capacity ?? capacityOf(machine, options.maxPods ?? defaultMaxPods);
     await host.makeDirectory(directory, 0o700);
@@ -446,21 +521,31 @@ function createParts(options: KubeletOptions) {
   }
 
   return {
-    ...{
-      readHostInfo,
-      recorder,
-      runtimeCache,
-      pods,
-      services,
-      ownNode,
-      references,
-      drivers,
-      devices,
-      probes,
-      statuses,
-    },
-    ...{ nodeAgent, workers, probeCounts, terminations, storage, eviction, certificates, images: imageCollector },
-    ...{ staticPods, mirrors, shutdown, plugins, volumePlugins, podsApi },
+    readHostInfo,
+    recorder,
+    runtimeCache,
+    pods,
+    services,
+    ownNode,
+    references,
+    drivers,
+    devices,
+    probes,
+    statuses,
+    nodeAgent,
+    workers,
+    probeCounts,
+    terminations,
+    storage,
+    eviction,
+    certificates,
+    images: imageCollector,
+    staticPods,
+    mirrors,
+    shutdown,
+    plugins,
+    volumePlugins,
+    podsApi,
     async retryPulls() {
       for (const uid of await images.forgetShared()) workers.get(uid)?.imageArrived();
     },

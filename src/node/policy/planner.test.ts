@@ -323,7 +323,9 @@ describe("the rules of a node", () => {
         allPods,
         fc.array(fc.array(step, { maxLength: 6 }), { minLength: 1, maxLength: 5 }),
         (pods, turns) => {
-          const [cluster, planner, table] = [new Cluster(), new PolicyPlanner(family), new Table()];
+          const cluster = new Cluster();
+          const planner = new PolicyPlanner(family);
+          const table = new Table();
           const subject = { family, cluster, planner };
           for (const pod of pods) perform({ type: "pod", pod, isGone: false }, subject);
           for (const steps of turns) {

@@ -196,7 +196,8 @@ export class PolicyPlanner {
         return [{ set: name, removed, added: changes.flatMap(({ after }) => after ?? []) }];
       }),
       pods: this.#isolated.takeChanges().map(({ key, before, after }) => ({ address: key, before, after })),
-      ...{ oldChains, oldSets },
+      oldChains,
+      oldSets,
     };
   }
 
@@ -208,7 +209,8 @@ export class PolicyPlanner {
       newChains: [...this.#chains.values()],
       pods: Array.from(this.#isolated.entries(), ([address, after]) => ({ address, before: undefined, after })),
       members: [{ set: nodesSet, removed: [], added: [...this.#nodes.values()] }],
-      ...{ oldChains: [], oldSets: [] },
+      oldChains: [],
+      oldSets: [],
     };
   }
 
@@ -278,8 +280,12 @@ export class PolicyPlanner {
     if (known) return known;
     const name = `${definition.type}-${++this.#lastId}`;
     const set: SetState = {
-      ...{ name, definition, uses: 0, isNew: true },
-      ...{ counts: new Map(), members: new ChangeMap(isSameMember) },
+      name,
+      definition,
+      uses: 0,
+      isNew: true,
+      counts: new Map(),
+      members: new ChangeMap(isSameMember),
     };
     this.#sets.set(definition.key, set);
     if (!hasMembers(definition)) return set;
@@ -353,7 +359,8 @@ function membersOf(definition: PodAddresses | NamedPorts, pod: PodFacts): readon
 }
 
 const plannedSet = ({ name, definition, members }: SetState): PlannedSet => ({
-  ...{ name, definition },
+  name,
+  definition,
   members: [...members.values()],
 });
 

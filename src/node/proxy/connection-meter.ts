@@ -60,7 +60,8 @@ export class ConnectionMeter {
       this.#last = counted;
       if (this.#isChanged || counted.size < this.#services.size) {
         this.#counters.replace(this.#services);
-        [this.#last, this.#isChanged] = [new Map(), false];
+        this.#last = new Map();
+        this.#isChanged = false;
       }
     } catch (error) {
       log.warn("connections to Services cannot be counted, so they wake no autoscaler", { error });

@@ -109,8 +109,10 @@ describe("frontends", () => {
       .filter(({ address }) => !address.startsWith("10.43."))
       .map(({ key, yieldsToPrograms }) => `${key}${yieldsToPrograms ? " yields" : ""}`);
     expect(planned).toEqual([
-      ...["203.0.113.1/TCP/80", "10.0.0.1/TCP/80"],
-      ...["203.0.113.1/TCP/81 yields", "10.0.0.1/TCP/81 yields"],
+      "203.0.113.1/TCP/80",
+      "10.0.0.1/TCP/80",
+      "203.0.113.1/TCP/81 yields",
+      "10.0.0.1/TCP/81 yields",
     ]);
   });
 

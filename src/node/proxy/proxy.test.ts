@@ -15,14 +15,12 @@ const node = (name: string, address: string): Node => ({
 test("a Service cannot take over the ports by which nodes reach each other", async () => {
   const inForce = new Set<string>();
   const dataplane: Dataplane = {
-    ...{
-      name: "nftables",
-      family: "IPv4",
-      description: "",
-      isIntact: async () => true,
-      destroy: async () => {},
-      close: () => {},
-    },
+    name: "nftables",
+    family: "IPv4",
+    description: "",
+    isIntact: async () => true,
+    destroy: async () => {},
+    close: () => {},
     async replace(frontends) {
       inForce.clear();
       for (const { key } of frontends) inForce.add(key);

@@ -96,7 +96,10 @@ class ServiceProxy implements Proxy {
     this.#tables = new Map(options.dataplanes.map((dataplane) => [dataplane, new RuleTable()]));
     this.#attempts = new StaleAttempts(options.world);
     this.#loop = new ApplyLoop({
-      ...{ world: options.world, log: this.#log, what: "Service rules", verifyMs },
+      world: options.world,
+      log: this.#log,
+      what: "Service rules",
+      verifyMs,
       apply: (everything) => this.#apply(everything),
       isIntact: async () => (await Promise.all(options.dataplanes.map((each) => each.isIntact()))).every(Boolean),
     });

@@ -38,7 +38,8 @@ export class StaleAttempts {
 
   #forget(): void {
     const removed = this.#removed;
-    [this.#removed, this.#cancel] = [new Map(), undefined];
+    this.#removed = new Map();
+    this.#cancel = undefined;
     try {
       for (const [dataplane, endpoints] of removed) dataplane.forgetAttempts?.(endpoints);
     } catch (error) {

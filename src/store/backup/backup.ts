@@ -72,7 +72,8 @@ export async function readBackup(file: RandomAccess): Promise<Backup> {
 }
 
 function readHead(items: ReadonlyMap<string, Uint8Array>): BackupHead {
-  const [head, headOfVersion1] = [items.get(headItem), items.get("info")];
+  const head = items.get(headItem);
+  const headOfVersion1 = items.get("info");
   if (head === undefined && headOfVersion1 === undefined) {
     throw new BackupError("it is a snapshot of an etcd, not of a kubun cluster; restore it with etcdutl");
   }

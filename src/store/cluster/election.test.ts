@@ -46,7 +46,8 @@ describe("by term", () => {
   test("the Raft leader becomes leader, whether it starts before or after Raft elected it", async () => {
     const world = createFakeWorld();
     const storage = createMemoryStorage(world);
-    const [early, late] = [member(world, storage, "early"), member(world, storage, "late")];
+    const early = member(world, storage, "early");
+    const late = member(world, storage, "late");
     early.election.setTerm(1);
     early.start();
     await world.settle();
@@ -60,7 +61,8 @@ describe("by term", () => {
   test("writes of a former leader are refused, also when it does not know yet that it is replaced", async () => {
     const world = createFakeWorld();
     const storage = createMemoryStorage(world);
-    const [old, next] = [member(world, storage, "old"), member(world, storage, "next")];
+    const old = member(world, storage, "old");
+    const next = member(world, storage, "next");
     old.start();
     old.election.setTerm(1);
     await world.settle();
@@ -75,7 +77,8 @@ describe("by term", () => {
   test("a leader of an earlier term does not replace one of a later term", async () => {
     const world = createFakeWorld();
     const storage = createMemoryStorage(world);
-    const [late, present] = [member(world, storage, "late"), member(world, storage, "present")];
+    const late = member(world, storage, "late");
+    const present = member(world, storage, "present");
     present.start();
     present.election.setTerm(12);
     await world.settle();

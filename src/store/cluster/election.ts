@@ -80,7 +80,8 @@ export class TermElection implements Election {
   }
 
   async #takeOver(): Promise<void> {
-    const [participant, term] = [this.#participant, this.#term];
+    const participant = this.#participant;
+    const term = this.#term;
     if (participant === undefined || term === undefined) return;
     const isOver = (): boolean => this.#participant !== participant || this.#term !== term || this.#isElected;
     try {

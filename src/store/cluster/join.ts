@@ -210,7 +210,8 @@ export function serverAddresses(
   return records
     .filter(({ role }) => role === "server")
     .map(({ name, address, endpoint, apiPort }) => ({
-      ...{ name, port: apiPort },
+      name,
+      port: apiPort,
       address: isElsewhere && isLoopbackIp(address) ? endpoint || address : address,
     }));
 }

@@ -131,7 +131,8 @@ test("random changes: each step keeps a living majority, and planning ends", () 
     const random = mulberry32(seed);
     const pick = <T>(...of: readonly T[]): T => of[Math.floor(random() * of.length)]!;
     let servers = [server(1)];
-    let [voters, learners]: [readonly number[], readonly number[]] = [[1], []];
+    let voters: readonly number[] = [1];
+    let learners: readonly number[] = [];
     let nextId = 2;
     for (let round = 0; round < 30; round++) {
       const isJoining = random() < 0.5 || servers.length < 2;
@@ -146,7 +147,8 @@ test("random changes: each step keeps a living majority, and planning ends", () 
         expect(steps).toBeLessThan(60);
         const step = planMembership(input(servers, voters, learners, { self: 1 }));
         if (step === undefined) break;
-        const [before, after] = [new Set(voters), new Set(step.voters)];
+        const before = new Set(voters);
+        const after = new Set(step.voters);
         // New voters are alive and were learners; no member is both voter and learner; the leader stays a voter.
         for (const id of after.difference(before)) expect([learners.includes(id), alive([id])]).toEqual([true, 1]);
         expect(step.voters.filter((id) => step.learners.includes(id))).toEqual([]);
@@ -154,7 +156,8 @@ test("random changes: each step keeps a living majority, and planning ends", () 
         // Replacing a silent voter adds a living one.
         const wasQuorate = alive(voters) * 2 > voters.length;
         if (wasQuorate && step.why.includes("silent")) expect(alive(step.voters)).toBeGreaterThan(alive(voters));
-        [voters, learners] = [step.voters, step.learners];
+        voters = step.voters;
+        learners = step.learners;
       }
     }
   }

@@ -5,8 +5,17 @@ import { MembershipReconciler } from "./membership.ts";
 import { type NodeRecord, putNode } from "./records.ts";
 
 const server = (name: string): NodeRecord => ({
-  ...{ name, role: "server", wants: "auto", memberId: 0, peerAddress: "", address: "", endpoint: "", apiPort: 1 },
-  ...{ etcdAddress: "", zone: "", isEligible: true },
+  name,
+  role: "server",
+  wants: "auto",
+  memberId: 0,
+  peerAddress: "",
+  address: "",
+  endpoint: "",
+  apiPort: 1,
+  etcdAddress: "",
+  zone: "",
+  isEligible: true,
 });
 
 /** The test ends each call of `publish`. */
@@ -16,8 +25,13 @@ async function start() {
   const calls: (PromiseWithResolvers<void> & { readonly names: string })[] = [];
   await putNode(storage, server("a"));
   await new MembershipReconciler({
-    ...{ world, storage, leaderKey: { key: "leader", modRevision: 1 }, member: undefined },
-    ...{ votersMax: 3, replaceAfterMs: 60_000, isNodeReady: async () => true },
+    world,
+    storage,
+    leaderKey: { key: "leader", modRevision: 1 },
+    member: undefined,
+    votersMax: 3,
+    replaceAfterMs: 60_000,
+    isNodeReady: async () => true,
     publish(servers) {
       calls.push({ ...Promise.withResolvers(), names: servers.map(({ name }) => name).join() });
       return calls.at(-1)!.promise;

@@ -5,8 +5,17 @@ import { NodeProber, type ProbeAnswer, ProbeResponder } from "./node-probes.ts";
 import { type NodeRecord, putNode } from "./records.ts";
 
 const server = (name: string): NodeRecord => ({
-  ...{ name, role: "server", wants: "auto", memberId: 1, peerAddress: "", address: "", endpoint: "", apiPort: 1 },
-  ...{ etcdAddress: "", zone: "", isEligible: true },
+  name,
+  role: "server",
+  wants: "auto",
+  memberId: 1,
+  peerAddress: "",
+  address: "",
+  endpoint: "",
+  apiPort: 1,
+  etcdAddress: "",
+  zone: "",
+  isEligible: true,
 });
 
 /** `views`: what each server gets from each node. The first server leads. */
@@ -19,7 +28,9 @@ async function probe(views: Readonly<Record<string, Readonly<Record<string, Prob
     failure: [],
   });
   const optionsOf = (name: string) => ({
-    ...{ world, storage, name },
+    world,
+    storage,
+    name,
     connect: async ({ name: node }: { readonly name: string }) => {
       const answer = views[name]![node]!;
       if (answer === "none") await new Promise<void>((resolve) => world.clock.after(1_500, resolve));

@@ -3,8 +3,17 @@ import { workersToPromote } from "./promotion-plan.ts";
 import type { NodeRecord } from "./records.ts";
 
 const node = (name: string, more: Partial<NodeRecord>): NodeRecord => ({
-  ...{ name, role: "worker", wants: "auto", memberId: 0, peerAddress: `${name}:2380`, address: name, endpoint: "" },
-  ...{ apiPort: 6443, etcdAddress: "", zone: "", isEligible: true },
+  name,
+  role: "worker",
+  wants: "auto",
+  memberId: 0,
+  peerAddress: `${name}:2380`,
+  address: name,
+  endpoint: "",
+  apiPort: 6443,
+  etcdAddress: "",
+  zone: "",
+  isEligible: true,
   ...more,
 });
 const server = (memberId: number, zone = ""): NodeRecord => node(`s${memberId}`, { role: "server", memberId, zone });

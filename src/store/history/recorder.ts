@@ -207,9 +207,12 @@ export class HistoryRecorder implements Past {
     this.#isFlushSet = false;
     const archive = this.#archive;
     if (!archive || this.#newestSeen.revision === this.#newestWritten.revision) return;
-    const [changes, seen] = [this.#changes, this.#newestSeen];
+    const changes = this.#changes;
+    const seen = this.#newestSeen;
     const moments = this.#moments.length > 0 ? this.#moments : [seen];
-    [this.#changes, this.#moments, this.#waitingBytes] = [[], [], 0];
+    this.#changes = [];
+    this.#moments = [];
+    this.#waitingBytes = 0;
     this.#flushing = archive.append(changes, moments).finally(() => (this.#flushing = undefined));
     await this.#flushing;
     if (archive !== this.#archive) return;
@@ -282,7 +285,10 @@ export class HistoryRecorder implements Past {
     this.#unavailableReason = why;
     this.#watch?.cancel();
     this.#watch = undefined;
-    [this.#changes, this.#moments, this.#waitingBytes, this.#isFlushSet] = [[], [], 0, false];
+    this.#changes = [];
+    this.#moments = [];
+    this.#waitingBytes = 0;
+    this.#isFlushSet = false;
     for (const cancel of this.#timers) cancel();
     this.#timers.clear();
     const archive = this.#archive;

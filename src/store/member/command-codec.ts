@@ -168,12 +168,17 @@ function readOp(reader: ByteReader): Op {
     case "range": {
       const key = reader.string();
       const rangeEnd = flag(0) ? { rangeEnd: reader.string() } : {};
-      const [revision, limit] = [reader.integer(), reader.integer()];
+      const revision = reader.integer();
+      const limit = reader.integer();
       return { type, key, ...rangeEnd, revision, limit, keysOnly: flag(1), countOnly: flag(2) };
     }
     case "put": {
-      const [prevKv, ignoreValue, ignoreLease] = [flag(0), flag(1), flag(2)];
-      const [key, lease, value] = [reader.string(), reader.integer(), reader.bytes()];
+      const prevKv = flag(0);
+      const ignoreValue = flag(1);
+      const ignoreLease = flag(2);
+      const key = reader.string();
+      const lease = reader.integer();
+      const value = reader.bytes();
       return { type, key, value, lease, prevKv, ignoreValue, ignoreLease };
     }
     case "delete": {

@@ -32,7 +32,10 @@ function greedilySharedDisk(seed: number, onFull: (operation: DiskOperation) => 
 
 const open = (world: World, disk: FaultyDisk, reserveBytes: number) =>
   openMember({
-    ...{ world, disk, directory: "data", reserveBytes },
+    world,
+    disk,
+    directory: "data",
+    reserveBytes,
     onFatal: (error) => {
       throw error;
     },

@@ -9,7 +9,8 @@ function group(everyEntries = 10) {
     checks.set(
       memberId,
       new StateCheck({
-        ...{ memberId, everyEntries },
+        memberId,
+        everyEntries,
         voters: () => [1, 2, 3],
         leader: () => 1,
         send: (to, said) => checks.get(to)!.receive(memberId, said),

@@ -279,7 +279,8 @@ export class Raft {
     const messages = state.messages.splice(0);
     // All state is durable, so the messages that waited for that may be sent.
     if (persist === undefined && this.#persisting === undefined) messages.push(...state.deferred.splice(0));
-    const [readStates, losses] = [state.readStates.splice(0), state.losses.splice(0)];
+    const readStates = state.readStates.splice(0);
+    const losses = state.losses.splice(0);
     return { messages, committed: this.#takeCommitted(), readStates, losses, persist };
   }
 
@@ -350,8 +351,20 @@ export class Raft {
     const { options, role, term, vote, leader: currentLeader, log, progress, transfer, recovery } = this.#state;
     const { committed, applied, stable, firstIndex, lastIndex, lastTerm, configuration, configurationIndex } = log;
     return {
-      ...{ id: options.id, role, term, vote, leader: currentLeader, isRecovering: recovery !== undefined },
-      ...{ committed, applied, stable, firstIndex, lastIndex, lastTerm, configuration, configurationIndex },
+      id: options.id,
+      role,
+      term,
+      vote,
+      leader: currentLeader,
+      isRecovering: recovery !== undefined,
+      committed,
+      applied,
+      stable,
+      firstIndex,
+      lastIndex,
+      lastTerm,
+      configuration,
+      configurationIndex,
       transferTo: transfer?.to ?? none,
       // Computed on demand: most callers need only the fields above.
       get progress() {

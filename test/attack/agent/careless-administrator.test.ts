@@ -13,7 +13,9 @@ function node(n: number): Cluster {
 }
 
 describe.skipIf(obstacle !== undefined)("a careless administrator of one server", () => {
-  const [first, second, third] = [node(1), node(2), node(3)] as const;
+  const first = node(1);
+  const second = node(2);
+  const third = node(3);
   const pki = (file = "") => join(second.dataDirectory, "pki", file);
   const copy = join(testFolder(), "pki");
   let cluster: AttackedCluster;

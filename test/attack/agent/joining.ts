@@ -25,12 +25,19 @@ export type Changes = Partial<Omit<JoinRequest, "node">> & { readonly node?: Par
 export function joinRequest(token: string, { node, ...changes }: Changes = {}) {
   const { key, publicKey } = createKey();
   const request = {
-    ...{ token: parseToken(token)!, version: kubernetesVersion, nowMs: Date.now() },
+    token: parseToken(token)!,
+    version: kubernetesVersion,
+    nowMs: Date.now(),
     keys: Object.fromEntries(workerCertificates.map((each) => [each, publicKey])) as JoinRequest["keys"],
     ...changes,
     node: {
-      ...{ name: "stranger", wants: "auto", address: "127.0.0.9", apiPort: 6443, zone: "" },
-      ...{ peerAddress: "127.0.0.9:2380", ...node },
+      name: "stranger",
+      wants: "auto",
+      address: "127.0.0.9",
+      apiPort: 6443,
+      zone: "",
+      peerAddress: "127.0.0.9:2380",
+      ...node,
     } as JoinRequest["node"],
   };
   const body: JoinRequest = { proof: keyProof.create(key, joinText(request)), ...request };

@@ -39,10 +39,8 @@ describe.skipIf(obstacle !== undefined)("a namespace editor", () => {
     const uid = await node.must(["-n", other, "create", "configmap", "owner", "-o", "jsonpath={.metadata.uid}"]);
     const reference = { ...objects, name: "owner", uid, controller: true, blockOwnerDeletion: true };
     const body = {
-      ...{
-        ...objects,
-        metadata: { name: "dependent", finalizers: ["example.com/never"], ownerReferences: [reference] },
-      },
+      ...objects,
+      metadata: { name: "dependent", finalizers: ["example.com/never"], ownerReferences: [reference] },
     };
     await cluster.besides(async () => {
       expect((await editor("/api/v1/namespaces/team/configmaps", { method: "POST", body })).status).toBe(201);

@@ -75,7 +75,12 @@ describe.skipIf(obstacle !== undefined)("another user of the machine", () => {
       await eventually("the Service answers", async () => (await fetch(`http://127.0.0.1:${nodePort}/`)).ok);
       const controlGroup = await controlGroupOf("hello");
       targets = {
-        ...{ dataDirectory: node.dataDirectory, podLogs, agentPid: node.agent!.pid, controlGroup, secret, nodePort },
+        dataDirectory: node.dataDirectory,
+        podLogs,
+        agentPid: node.agent!.pid,
+        controlGroup,
+        secret,
+        nodePort,
         containerPid: helloIn(controlGroup),
         namesakePid: helloIn(await controlGroupOf("namesake")),
         nodeAddress: await node.must(["get", "nodes", "-o", "jsonpath={.items[0].status.addresses[0].address}"]),

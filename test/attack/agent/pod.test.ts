@@ -45,7 +45,9 @@ describe.skipIf(obstacle !== undefined)("a pod", () => {
     const names = readdirSync(program);
     const data = Object.fromEntries(names.map((file) => [file, readFileSync(join(program, file), "utf8")]));
     const container = {
-      ...{ name: "c", image: selfImage, command: ["/agent", "/program/main.ts"] },
+      name: "c",
+      image: selfImage,
+      command: ["/agent", "/program/main.ts"],
       env: [{ name: "BUN_BE_BUN", value: "1" }],
       volumeMounts: [{ name: "program", mountPath: "/program" }],
     };
@@ -92,11 +94,16 @@ describe.skipIf(obstacle !== undefined)("a pod", () => {
   });
 
   const podOf = (name: string, spec: object) => ({
-    ...{ apiVersion: "v1", kind: "Pod", metadata: { name } },
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name },
     spec: { restartPolicy: "Never", terminationGracePeriodSeconds: 0, ...spec },
   });
   const shell = (name: string, script: string, more: object = {}) => ({
-    ...{ name, image: busyboxImage, command: ["sh", "-c", script], ...more },
+    name,
+    image: busyboxImage,
+    command: ["sh", "-c", script],
+    ...more,
   });
   const apply = (pod: object) => node.must(["apply", "-f", "-"], { stdin: JSON.stringify(pod) });
   const podStatus = async (name: string) =>

@@ -19,7 +19,8 @@ function node(n: number): Cluster {
 }
 
 describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => {
-  const [first, second] = [node(1), node(2)] as const;
+  const first = node(1);
+  const second = node(2);
   const read = (of: Cluster, file: string) => readFileSync(join(of.dataDirectory, "pki", file), "utf8");
   const newToken = async (...flags: string[]) => (await first.cli(["token", "create", ...flags])).stdout.trim();
   const members = async () => (await first.cli(["member", "list", "-o", "json"])).stdout;
@@ -155,8 +156,11 @@ describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => 
     const ca = { certificate: read(first, "ca.crt"), key: read(first, "ca.key") };
     for (const name of ["kubelet", "proxy", "dns"]) {
       const ended = await signCertificate(ca, publicKeyOf(read(worker, `${name}.key`)), {
-        ...{ commonName: "system:node:n5", organizations: ["system:nodes", workerGroup("n5")], usages: ["client"] },
-        ...{ nowMs: Date.now() - 400 * 86_400_000, validDays: 365 },
+        commonName: "system:node:n5",
+        organizations: ["system:nodes", workerGroup("n5")],
+        usages: ["client"],
+        nowMs: Date.now() - 400 * 86_400_000,
+        validDays: 365,
       });
       writeFileSync(join(worker.dataDirectory, "pki", `${name}.crt`), ended);
     }

@@ -27,15 +27,25 @@ runtimeContract("cri", { processes: true, obstacle, gaps, moreChecks }, async ()
   const network = createLoopbackNetwork();
   const start = async () => {
     const runtime = createCriRuntime({
-      ...{ world, network, directory: state, socketPath: containerd.socketPath, agentCommand: testAgentCommand },
-      ...{ logSizeMax: 42_000, logFilesMax: 3, listPeriodMs: 100, upkeepPeriodMs: 200 },
+      world,
+      network,
+      directory: state,
+      socketPath: containerd.socketPath,
+      agentCommand: testAgentCommand,
+      logSizeMax: 42_000,
+      logFilesMax: 3,
+      listPeriodMs: 100,
+      upkeepPeriodMs: 200,
     });
     await runtime.start();
     return runtime;
   };
   const runtime = await start();
   return {
-    ...{ runtime, directory, image: testImage, restart: start },
+    runtime,
+    directory,
+    image: testImage,
+    restart: start,
     async dispose() {
       await runtime.close();
       await destroyCriRuntime(world, state).finally(() => containerd[Symbol.asyncDispose]());

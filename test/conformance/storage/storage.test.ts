@@ -70,8 +70,12 @@ async function behindBorder(disk: Disk, directory: string): Promise<ConsensusHos
   const world = createTestWorld();
   const [ours, theirs] = portPair();
   const host = new LocalConsensus({
-    ...{ world, disk, directory, segmentSizeBytes: 1_000 },
-    ...{ peers: undefined, onCrashPoint: () => {} },
+    world,
+    disk,
+    directory,
+    segmentSizeBytes: 1_000,
+    peers: undefined,
+    onCrashPoint: () => {},
   });
   void new ThreadServer({ port: theirs, host, clock: world.clock, lag: new LoopLag(world.clock), reload: () => {} });
   return new ThreadClient(ours, () => {});

@@ -82,7 +82,8 @@ export const writingCases: readonly KubectlCase[] = [
   {
     name: "create secret tls",
     async run(k) {
-      const [cert, key] = [`${k.folder}/tls.crt`, `${k.folder}/tls.key`];
+      const cert = `${k.folder}/tls.crt`;
+      const key = `${k.folder}/tls.key`;
       const subject = ["-subj", "/CN=test", "-nodes", "-days", "1"];
       const options = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", ...subject];
       expect(Bun.spawnSync(["openssl", ...options, "-keyout", key, "-out", cert]).exitCode).toBe(0);

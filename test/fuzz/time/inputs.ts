@@ -141,8 +141,12 @@ const patches: Readonly<Record<string, Input>> = {
     metadata: {
       name: "x",
       managedFields: many(n, 150, (i) => ({
-        ...{ manager: `m${i}`, operation: "Update", apiVersion: "v1", fieldsType: "FieldsV1" },
-        ...{ time: "2026-01-01T00:00:00Z", fieldsV1: { "f:data": { [`f:k${i}`]: {} } } },
+        manager: `m${i}`,
+        operation: "Update",
+        apiVersion: "v1",
+        fieldsType: "FieldsV1",
+        time: "2026-01-01T00:00:00Z",
+        fieldsV1: { "f:data": { [`f:k${i}`]: {} } },
       })),
     },
     data: { a: "b" },
@@ -207,7 +211,9 @@ const fields: Readonly<Record<string, (text: string) => readonly [path: string, 
 const schema = (openAPIV3Schema: object) => ({
   metadata: { name: "things.example.com" },
   spec: {
-    ...{ group: "example.com", scope: "Namespaced", names: { plural: "things", kind: "Thing" } },
+    group: "example.com",
+    scope: "Namespaced",
+    names: { plural: "things", kind: "Thing" },
     versions: [
       { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", ...openAPIV3Schema } } },
     ],

@@ -22,8 +22,11 @@ beforeAll(async () => {
   const client = await issue(frontProxyCa, "front-proxy-client", []);
   api = await startServer({
     frontProxy: {
-      ...{ clientCa: ca.certificate, ca: frontProxyCa.certificate },
-      ...{ cert: client.certificate, key: client.key, name: "front-proxy-client" },
+      clientCa: ca.certificate,
+      ca: frontProxyCa.certificate,
+      cert: client.certificate,
+      key: client.key,
+      name: "front-proxy-client",
     },
   });
   listener = await listenLocally(api);
@@ -59,7 +62,11 @@ async function register(group: string, version: string, service: object = {}): P
   const { code, body } = await api.call("POST", apiServices, {
     metadata: { name: `${version}.${group}` },
     spec: {
-      ...{ group, version, groupPriorityMinimum: 2000, versionPriority: 200, caBundle: btoa(ca.certificate) },
+      group,
+      version,
+      groupPriorityMinimum: 2000,
+      versionPriority: 200,
+      caBundle: btoa(ca.certificate),
       service: { namespace: "default", name: "flunders", port: extension.port, ...service },
     },
   });
@@ -282,7 +289,9 @@ describe("an extension server that is not available", () => {
     while (!reasons.has("EndpointsNotFound")) reasons.add((await watch.next())!.object.status.conditions[0].reason);
     const slice = {
       metadata: { name: "late-1", labels: { "kubernetes.io/service-name": "late" } },
-      ...{ addressType: "IPv4", endpoints: [], ports: [{ name: "https", port: 1 }] },
+      addressType: "IPv4",
+      endpoints: [],
+      ports: [{ name: "https", port: 1 }],
     };
     await api.call("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", slice);
     while (!reasons.has("MissingEndpoints")) reasons.add((await watch.next())!.object.status.conditions[0].reason);

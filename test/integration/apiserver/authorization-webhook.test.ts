@@ -16,8 +16,15 @@ function accessWith(
   order: "first" | "last" | "alone" = "first",
 ): AccessSettings {
   const webhook: AccessWebhook = {
-    ...{ name: "hook", server, version: "v1", deniesOnFailure: true, matchConditions: [] },
-    ...{ timeoutMs: 30_000, authorizedMs: 60_000, unauthorizedMs: 60_000, ...changes },
+    name: "hook",
+    server,
+    version: "v1",
+    deniesOnFailure: true,
+    matchConditions: [],
+    timeoutMs: 30_000,
+    authorizedMs: 60_000,
+    unauthorizedMs: 60_000,
+    ...changes,
   };
   const own = { type: "Webhook", webhook } as const;
   const builtIn = order === "alone" ? [] : defaultAccess.authorization;
@@ -38,7 +45,11 @@ test("a webhook gets the whole request, once while its answer is valid", async (
     {
       ...who,
       resourceAttributes: {
-        ...{ namespace: "default", verb: "list", version: "v1", resource: "configmaps", name: "a" },
+        namespace: "default",
+        verb: "list",
+        version: "v1",
+        resource: "configmaps",
+        name: "a",
         fieldSelector: {
           requirements: [
             { key: "metadata.name", operator: "In", values: ["a"] },

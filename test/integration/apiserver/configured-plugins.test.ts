@@ -64,7 +64,12 @@ test("EventRateLimit also holds for events.k8s.io and for updates, not for dry r
   const now = "2026-12-22T08:00:00.000000Z";
   const fresh = {
     metadata: { name: "new" },
-    ...{ eventTime: now, reportingController: "c", reportingInstance: "i", action: "A", reason: "R", type: "Normal" },
+    eventTime: now,
+    reportingController: "c",
+    reportingInstance: "i",
+    action: "A",
+    reason: "R",
+    type: "Normal",
   };
   expect((await api.call("POST", "/apis/events.k8s.io/v1/namespaces/default/events", fresh)).code).toBe(429);
   expect((await api.call("PATCH", `${events}/a`, { count: 2 }, mergePatch)).code).toBe(429);

@@ -25,7 +25,9 @@ export async function openKubectl(api: TestServer): Promise<Kubectl> {
   const cluster = { server: `https://127.0.0.1:${listener.port}`, "certificate-authority-data": btoa(ca.certificate) };
   const user = { "client-certificate-data": btoa(admin.certificate), "client-key-data": btoa(admin.key) };
   const kubeconfig = {
-    ...{ apiVersion: "v1", kind: "Config", "current-context": "test" },
+    apiVersion: "v1",
+    kind: "Config",
+    "current-context": "test",
     clusters: [{ name: "test", cluster }],
     users: [{ name: "test", user }],
     contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],

@@ -7,7 +7,10 @@ const policies = `${group}/mutatingadmissionpolicies`;
 const bindings = `${group}/mutatingadmissionpolicybindings`;
 
 const rule = (resource: string, apiGroup = "") => ({
-  ...{ apiGroups: [apiGroup], apiVersions: ["v1"], resources: [resource], operations: ["CREATE", "UPDATE"] },
+  apiGroups: [apiGroup],
+  apiVersions: ["v1"],
+  resources: [resource],
+  operations: ["CREATE", "UPDATE"],
 });
 
 const jsonPatch = (expression: string) => ({ patchType: "JSONPatch", jsonPatch: { expression } });
@@ -200,7 +203,8 @@ test("parameters, variables and conditions work as in validating policies", asyn
 test("an expression that does not compile or has another type is refused when it is written", async () => {
   await using api = await startServer();
   const spec = {
-    ...{ reinvocationPolicy: "Never", matchConstraints: { resourceRules: [rule("configmaps")] } },
+    reinvocationPolicy: "Never",
+    matchConstraints: { resourceRules: [rule("configmaps")] },
     mutations: [jsonPatch("[1]"), apply("Object{"), apply("[JSONPatch{op: 'x'}]")],
   };
   const { code, body } = await api.call("POST", policies, { metadata: { name: "p" }, spec });

@@ -47,10 +47,8 @@ describe("get and list", () => {
     const first = versionOf(await api.call("POST", configMaps, configMap("a", {}, { n: "1" })));
     const second = versionOf(await api.call("PATCH", `${configMaps}/a`, { data: { n: "2" } }, mergePatch));
     await api.call("DELETE", `${configMaps}/a`);
-    const [before, after] = [
-      await api.call("GET", `${configMaps}/a?at=${first}`),
-      await api.call("GET", `${configMaps}/a?at=${second}`),
-    ];
+    const before = await api.call("GET", `${configMaps}/a?at=${first}`);
+    const after = await api.call("GET", `${configMaps}/a?at=${second}`);
     expect([before.body.data, versionOf(before), after.body.data]).toEqual([{ n: "1" }, first, { n: "2" }]);
     const earlier = await api.call("GET", `${configMaps}/a?at=${Number(first) - 1}`);
     expect([earlier.code, earlier.body.reason]).toEqual([404, "NotFound"]);

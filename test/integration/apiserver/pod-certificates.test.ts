@@ -31,7 +31,11 @@ beforeAll(async () => {
     volumes: [{ name: "v", projected: { sources } }],
   };
   spec = {
-    ...{ signerName, nodeName: "a", serviceAccountName: "default", podName: "p", stubPKCS10Request: await stub() },
+    signerName,
+    nodeName: "a",
+    serviceAccountName: "default",
+    podName: "p",
+    stubPKCS10Request: await stub(),
     nodeUID: await uidOf("/api/v1/nodes", "a"),
     serviceAccountUID: await uidOf("/api/v1/namespaces/default/serviceaccounts", "default"),
     podUID: await uidOf("/api/v1/namespaces/default/pods", "p", { spec: podSpec }),

@@ -55,7 +55,8 @@ describe.each([
     const transport = (request: Request) => api.server.handle(request, admin);
     const client = createClient({ transport, userAgent: "test", batches: queueMicrotask });
     const create = (name: string) => client.create(resourceReferences.pods, pod(name, {}, { namespace: "default" }));
-    const [first, second] = [await create("a"), await create("b")];
+    const first = await create("a");
+    const second = await create("b");
     expect(second.spec).toEqual(first.spec!);
     expect(second.spec === first.spec).toBe(isOn);
   });

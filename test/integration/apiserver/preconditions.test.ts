@@ -247,7 +247,8 @@ describe("a stale resourceVersion or another object's uid is a conflict, and the
       "DELETE in a batch",
       `${configMaps}/a`,
       items((preconditions) => ({
-        ...{ method: "DELETE", path: `${configMaps}/a` },
+        method: "DELETE",
+        path: `${configMaps}/a`,
         body: { preconditions },
       })),
     ],
@@ -255,7 +256,8 @@ describe("a stale resourceVersion or another object's uid is a conflict, and the
       "PUT in a batch",
       `${configMaps}/a`,
       items((metadata) => ({
-        ...{ method: "PUT", path: `${configMaps}/a` },
+        method: "PUT",
+        path: `${configMaps}/a`,
         body: { ...configMap("a"), metadata: { name: "a", ...metadata } },
       })),
     ],

@@ -206,7 +206,8 @@ test("a policy's parameters need the right to read them", async () => {
   await api.call("POST", path, policy("p"));
   const refusal = (verb: string) =>
     `422 Invalid: ValidatingAdmissionPolicyBinding.${group} "b" is invalid: spec.paramRef: Forbidden: ${who} does not have "${verb}" permission on the object referenced by paramRef`;
-  const [one, all] = [{ name: "x", namespace: "default" }, { selector: {} }];
+  const one = { name: "x", namespace: "default" };
+  const all = { selector: {} };
   expect(await bind("b", one)).toBe(refusal("get"));
   expect(await bind("b", all)).toBe(refusal("list"));
   await give(api, "reader", { apiGroups: [""], resources: ["secrets"], verbs: ["get"] });

@@ -56,7 +56,8 @@ const coresOf = (cpu: string): number => Math.round(Number.parseInt(cpu, 10) / 1
 test("nodes that are ready, and the pods that selectors choose, have their usage", async () => {
   const nodes = (await api.call("GET", `${metrics}/nodes`)).body;
   expect(nodes).toMatchObject({
-    ...{ kind: "NodeMetricsList", apiVersion: "metrics.k8s.io/v1beta1" },
+    kind: "NodeMetricsList",
+    apiVersion: "metrics.k8s.io/v1beta1",
     items: [{ metadata: { name: "node-1", labels: { ready: "True" } }, usage: { memory: "1Ki" } }],
   });
   expect(coresOf(nodes.items[0].usage.cpu)).toBe(0.25);
@@ -81,7 +82,8 @@ test("one object, a table, and refusals", async () => {
     expect.stringMatching(/^\d[\d.]*s$/),
   ]);
   expect((await api.call("GET", `${metrics}/namespaces/default/pods/waiting`)).body).toMatchObject({
-    ...{ code: 404, message: 'pods.metrics.k8s.io "waiting" not found' },
+    code: 404,
+    message: 'pods.metrics.k8s.io "waiting" not found',
   });
   expect((await api.call("DELETE", `${metrics}/nodes/node-1`)).code).toBe(405);
   expect((await api.call("GET", `${metrics}/nodes?watch=1`)).code).toBe(405);

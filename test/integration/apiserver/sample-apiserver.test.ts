@@ -57,19 +57,37 @@ describe.skipIf(missing !== undefined || kubectls.length === 0)("upstream's samp
     const ports = { etcd: freePort(), peer: freePort(), api: freePort() };
     const at = (port: number) => `http://127.0.0.1:${port}`;
     spawn("etcd", [
-      ...[etcd!, "--data-dir", join(folder, "etcd"), "--initial-cluster", `default=${at(ports.peer)}`],
-      ...["--listen-client-urls", at(ports.etcd), "--advertise-client-urls", at(ports.etcd)],
-      ...["--listen-peer-urls", at(ports.peer), "--initial-advertise-peer-urls", at(ports.peer)],
+      etcd!,
+      "--data-dir",
+      join(folder, "etcd"),
+      "--initial-cluster",
+      `default=${at(ports.peer)}`,
+      "--listen-client-urls",
+      at(ports.etcd),
+      "--advertise-client-urls",
+      at(ports.etcd),
+      "--listen-peer-urls",
+      at(ports.peer),
+      "--initial-advertise-peer-urls",
+      at(ports.peer),
     ]);
     spawn("sample", [
-      ...[program!, `--etcd-servers=${at(ports.etcd)}`, `--secure-port=${ports.api}`, "--bind-address=127.0.0.1"],
+      program!,
+      `--etcd-servers=${at(ports.etcd)}`,
+      `--secure-port=${ports.api}`,
+      "--bind-address=127.0.0.1",
       ...["", "authentication-", "authorization-"].map((which) => `--${which}kubeconfig=${join(folder, "kubeconfig")}`),
-      ...[`--tls-cert-file=${join(folder, "tls.crt")}`, `--tls-private-key-file=${join(folder, "tls.key")}`],
+      `--tls-cert-file=${join(folder, "tls.crt")}`,
+      `--tls-private-key-file=${join(folder, "tls.key")}`,
     ]);
     await run("create", "service", "externalname", "api", "--external-name=localhost", "-n", "wardle");
     const spec = {
-      ...{ group: "wardle.example.com", version: "v1alpha1", groupPriorityMinimum: 2000, versionPriority: 200 },
-      ...{ caBundle: btoa(ca.certificate), service: { namespace: "wardle", name: "api", port: ports.api } },
+      group: "wardle.example.com",
+      version: "v1alpha1",
+      groupPriorityMinimum: 2000,
+      versionPriority: 200,
+      caBundle: btoa(ca.certificate),
+      service: { namespace: "wardle", name: "api", port: ports.api },
     };
     await api.call("POST", "/apis/apiregistration.k8s.io/v1/apiservices", { metadata: { name: apiService }, spec });
     const wait = await run("wait", `apiservice/${apiService}`, "--for=condition=Available", "--timeout=60s");
@@ -90,7 +108,9 @@ describe.skipIf(missing !== undefined || kubectls.length === 0)("upstream's samp
     const token = await run("create", "token", "apiserver", "-n", "wardle");
     const cluster = { server: `https://127.0.0.1:${listener.port}`, "certificate-authority-data": btoa(ca) };
     return JSON.stringify({
-      ...{ apiVersion: "v1", kind: "Config", "current-context": "c" },
+      apiVersion: "v1",
+      kind: "Config",
+      "current-context": "c",
       clusters: [{ name: "c", cluster }],
       users: [{ name: "u", user: { token } }],
       contexts: [{ name: "c", context: { cluster: "c", user: "u" } }],

@@ -17,15 +17,21 @@ const rules = (...resources: readonly string[]) => [
   { operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resources },
 ];
 const policy = (expression: string, resource = "configmaps", more: object = {}) => ({
-  ...{ apiVersion, kind: "ValidatingAdmissionPolicy", metadata: { name } },
+  apiVersion,
+  kind: "ValidatingAdmissionPolicy",
+  metadata: { name },
   spec: { matchConstraints: { resourceRules: rules(resource) }, validations: [{ expression }], ...more },
 });
 const binding = {
-  ...{ apiVersion, kind: "ValidatingAdmissionPolicyBinding", metadata: { name } },
+  apiVersion,
+  kind: "ValidatingAdmissionPolicyBinding",
+  metadata: { name },
   spec: { policyName: name, validationActions: ["Deny"] },
 };
 const hooks = (clientConfig: object, more?: object) => ({
-  ...{ apiVersion, kind: "MutatingWebhookConfiguration", metadata: { name } },
+  apiVersion,
+  kind: "MutatingWebhookConfiguration",
+  metadata: { name },
   webhooks: [webhook("guard", clientConfig, more)],
 });
 

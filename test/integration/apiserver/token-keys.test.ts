@@ -4,7 +4,8 @@ import { createKey } from "../../../src/lib/pki/index.ts";
 import { startServer } from "./harness.ts";
 
 test("tokens of the former key are valid as long as it is trusted, and never longer", async () => {
-  const [old, next] = [createKey(), createKey()];
+  const old = createKey();
+  const next = createKey();
   const keys = {
     issuer: "https://kubernetes.default.svc",
     privateKeyPem: old.key,

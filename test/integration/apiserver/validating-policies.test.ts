@@ -10,7 +10,9 @@ const policies = `${group}/validatingadmissionpolicies`;
 const bindings = `${group}/validatingadmissionpolicybindings`;
 
 const rule = (resource: string, apiGroup = "", version = "v1", ...operations: readonly string[]) => ({
-  ...{ apiGroups: [apiGroup], apiVersions: [version], resources: [resource] },
+  apiGroups: [apiGroup],
+  apiVersions: [version],
+  resources: [resource],
   operations: operations.length > 0 ? operations : ["CREATE", "UPDATE"],
 });
 
@@ -50,7 +52,13 @@ describe("a policy", () => {
     expect([code, body]).toEqual([
       422,
       {
-        ...{ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", reason: "Invalid", code: 422, message },
+        kind: "Status",
+        apiVersion: "v1",
+        metadata: {},
+        status: "Failure",
+        reason: "Invalid",
+        code: 422,
+        message,
         details: {
           name: "a",
           kind: "configmaps",
@@ -76,7 +84,8 @@ describe("a policy", () => {
       await say({ message: "no", messageExpression: "'no ' + object.metadata.name", reason: "RequestEntityTooLarge" }),
     ).toEqual([413, "RequestEntityTooLarge", "no a"]);
     expect(await say({ message: "fallback", messageExpression: "'x' + object.missing" })).toEqual([
-      ...[422, "Invalid"],
+      422,
+      "Invalid",
       "fallback",
     ]);
     expect(await say({ messageExpression: "'a\\nb'" })).toEqual([422, "Invalid", "failed expression: false"]);
@@ -188,7 +197,9 @@ describe("a policy matches", () => {
     const scaler = {
       metadata: { name: "a" },
       spec: {
-        ...{ minReplicas: 1, maxReplicas: 3, scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "d" } },
+        minReplicas: 1,
+        maxReplicas: 3,
+        scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "d" },
         metrics: [
           { type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 42 } } },
         ],
@@ -316,7 +327,11 @@ test("an expression that does not compile is refused when it is written", async 
   const clientConfig = { url: "https://127.0.0.1:1/" };
   const rules = [rule("configmaps")];
   const webhook = {
-    ...{ name: "a.example.com", clientConfig, rules, sideEffects: "None", admissionReviewVersions: ["v1"] },
+    name: "a.example.com",
+    clientConfig,
+    rules,
+    sideEffects: "None",
+    admissionReviewVersions: ["v1"],
     matchConditions: [{ name: "c", expression: "params.x" }],
   };
   const refusal = await api.call("POST", `${group}/validatingwebhookconfigurations`, {

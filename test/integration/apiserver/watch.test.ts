@@ -257,7 +257,8 @@ describe("formats of a watch", () => {
     await api.call("POST", configMaps, configMap("a"));
     const watch = await api.watch(configMaps, { headers: { accept } });
     await api.call("POST", configMaps, configMap("b"));
-    const [first, second] = [await watch.next(), await watch.next()];
+    const first = await watch.next();
+    const second = await watch.next();
     expect([first?.object.kind, first?.object.columnDefinitions.length, first?.object.rows[0].cells[0]]).toEqual([
       "Table",
       3,

@@ -55,7 +55,11 @@ export function patchWith(...operations: readonly object[]): Verdict {
 export function webhook(name: string, clientConfig: object, more: object = {}): object {
   const rules = [{ operations: ["CREATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["configmaps"] }];
   return {
-    ...{ name: `${name}.example.com`, clientConfig, rules },
-    ...{ sideEffects: "None", admissionReviewVersions: ["v1"], ...more },
+    name: `${name}.example.com`,
+    clientConfig,
+    rules,
+    sideEffects: "None",
+    admissionReviewVersions: ["v1"],
+    ...more,
   };
 }

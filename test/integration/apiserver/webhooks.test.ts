@@ -156,7 +156,10 @@ describe("validating webhooks", () => {
     const seen = hooks.asked
       .get("/sub")!
       .map(({ operation, kind, subResource, object, options }) => [
-        ...[operation, kind!.kind, subResource, (object as { kind: string }).kind],
+        operation,
+        kind!.kind,
+        subResource,
+        (object as { kind: string }).kind,
         (options as { kind: string } | null)?.kind,
       ]);
     expect(seen).toEqual([
@@ -168,7 +171,10 @@ describe("validating webhooks", () => {
       ["UPDATE", "Scale", "scale", "Scale", "UpdateOptions"],
     ]);
     expect(hooks.asked.get("/sub")![1]!.object).toEqual({
-      ...{ apiVersion: "v1", kind: "PodExecOptions", stdout: true, container: "main" },
+      apiVersion: "v1",
+      kind: "PodExecOptions",
+      stdout: true,
+      container: "main",
       command: ["ls", "-l"],
     });
   });

@@ -206,15 +206,22 @@ export class Server extends TestNode {
   async load(): Promise<void> {
     const names = { dnsNames: ["kubernetes", this.name], ipAddresses: ["127.0.0.1"] };
     this.pki = await loadOrCreateClusterPki({
-      ...{ directory: this.directory, nodeName: this.name, apiServerNames: names, nowMs: this.now() },
-      ...{ kubeletAddresses: ["127.0.0.1"], etcdAddresses: ["127.0.0.1"] },
+      directory: this.directory,
+      nodeName: this.name,
+      apiServerNames: names,
+      nowMs: this.now(),
+      kubeletAddresses: ["127.0.0.1"],
+      etcdAddresses: ["127.0.0.1"],
       peer: { commonName: this.name, usages: ["server", "client"] },
     });
   }
 
   async check(): Promise<void> {
     const identity: ServerIdentity = {
-      ...{ world: this.world, storage: this.cluster.storage, nodeName: this.name, directory: this.directory },
+      world: this.world,
+      storage: this.cluster.storage,
+      nodeName: this.name,
+      directory: this.directory,
       nodeKey: this.pki.nodeKey,
       sourceAt: (url) => this.sourceAt(() => this.cluster.servers.find(({ name }) => url.includes(addressOf(name)))!),
     };
@@ -231,13 +238,17 @@ export class Server extends TestNode {
     if (this.isOff) throw new Error(`${this.name} is off`);
     const { pki, world } = this;
     const request = {
-      ...{ method: "POST", url: new URL(path, "https://server"), body: async () => body },
+      method: "POST",
+      url: new URL(path, "https://server"),
+      body: async () => body,
       user: { username: "admin", groups: [] },
     };
     const signFiles: ClusterCall["workerFiles"] = (record) =>
       workerFiles(record, pki, { nowMs: this.now(), names: namesOf(record) });
     return {
-      ...{ pki, world, request },
+      pki,
+      world,
+      request,
       storage: this.cluster.storage,
       workerFiles: signFiles,
     } as unknown as ClusterCall;
@@ -272,6 +283,16 @@ const namesOf = ({ name, address }: NodeRecord) => ({ dnsNames: [name], ipAddres
 const addressOf = (name: string): string => name.replace("s", "10.0.0.").replace("w", "10.0.1.");
 
 const recordOf = (name: string, role: NodeRecord["role"], more: Partial<NodeRecord>): NodeRecord => ({
-  ...{ name, role, wants: "auto", memberId: 0, peerAddress: "", address: addressOf(name), endpoint: "", apiPort: 6443 },
-  ...{ etcdAddress: "", zone: "", isEligible: true, ...more },
+  name,
+  role,
+  wants: "auto",
+  memberId: 0,
+  peerAddress: "",
+  address: addressOf(name),
+  endpoint: "",
+  apiPort: 6443,
+  etcdAddress: "",
+  zone: "",
+  isEligible: true,
+  ...more,
 });

@@ -9,7 +9,10 @@ import { define, definition, specSchema, startCustomCluster, version } from "../
 import type { TestCluster } from "./cluster.ts";
 
 const rule = (apiGroup: string, resources: string[]) => ({
-  ...{ apiGroups: [apiGroup], apiVersions: ["v1"], operations: ["CREATE" as const], resources },
+  apiGroups: [apiGroup],
+  apiVersions: ["v1"],
+  operations: ["CREATE" as const],
+  resources,
 });
 
 /** The status for the policy as it is now. */
@@ -37,7 +40,9 @@ test("the status of a policy has the type errors of its expressions", async () =
     ],
   };
   const policy: ValidatingAdmissionPolicy = {
-    ...{ apiVersion: "admissionregistration.k8s.io/v1", kind: "ValidatingAdmissionPolicy", metadata: { name: "p" } },
+    apiVersion: "admissionregistration.k8s.io/v1",
+    kind: "ValidatingAdmissionPolicy",
+    metadata: { name: "p" },
     spec,
   };
   const { client } = cluster;

@@ -20,7 +20,8 @@ function autoscale(cluster: TestCluster, name: string, spec: Partial<HorizontalP
     metadata: { name, namespace: "default" },
     spec: {
       scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
-      ...{ maxReplicas: 10, metrics: [{ type: "Object", object }] },
+      maxReplicas: 10,
+      metrics: [{ type: "Object", object }],
       ...spec,
     },
   });

@@ -28,7 +28,9 @@ async function start(annotations: Record<string, string>, replicas: number, spec
   const change = (patch: object) => client.patch(deployments, name, patch, { type: "strategic" });
   const reports = cluster.informers.informer(events);
   return Object.assign(cluster, {
-    ...{ web, deployment, change },
+    web,
+    deployment,
+    change,
     setImage: (image: string) => change({ spec: { template: { spec: { containers: [{ name: "c", image }] } } } }),
     /** Waits until all pods have these images, in these numbers. */
     hasPods(counts: Record<string, number>) {

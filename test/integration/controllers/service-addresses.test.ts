@@ -8,7 +8,9 @@ import { startCluster } from "./cluster.ts";
 const { services, ipAddresses, serviceCidrs, endpoints, endpointSlices } = resourceReferences;
 
 const newService = (name: string, spec: Partial<ServiceSpec> = {}): Service => ({
-  ...{ apiVersion: "v1", kind: "Service", metadata: { name, namespace: "default" } },
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name, namespace: "default" },
   spec: { ports: [{ port: 80 }], ...spec } as ServiceSpec,
 });
 

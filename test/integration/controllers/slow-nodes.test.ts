@@ -63,12 +63,21 @@ class TestNode {
       facts: async () => ({
         nodeName: name,
         addresses: [{ type: "InternalIP", address: "192.0.2.1" }],
-        ...{ capacity: { cpu: "8", pods: "110" }, allocatable: { cpu: "8", pods: "110" }, labels: {}, taints: [] },
-        ...{ machine: await machine, kubeletVersion: "v1.36.0", kubeletPort: 10250, images: [], notReady: undefined },
+        capacity: { cpu: "8", pods: "110" },
+        allocatable: { cpu: "8", pods: "110" },
+        labels: {},
+        taints: [],
+        machine: await machine,
+        kubeletVersion: "v1.36.0",
+        kubeletPort: 10250,
+        images: [],
+        notReady: undefined,
         pressure: new Set<never>(),
         runtimeVersion: await createSimulatedRuntime({ world }).version(),
       }),
-      ...{ leasePeriodMs: 1_000, leaseDurationSeconds: 4, statusPeriodMs: 300_000 },
+      leasePeriodMs: 1_000,
+      leaseDurationSeconds: 4,
+      statusPeriodMs: 300_000,
     });
   }
 
@@ -140,7 +149,9 @@ class TestSite implements AsyncDisposable {
     const prober = await site.#startProbes();
     site.cluster = await site.#whileTimePasses(
       startCluster({
-        ...{ world: site.world, controllers: true, scheduler: true },
+        world: site.world,
+        controllers: true,
+        scheduler: true,
         controllerOptions: { probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer) },
       }),
     );
@@ -159,7 +170,9 @@ class TestSite implements AsyncDisposable {
     const { world } = this;
     const storage = createMemoryStorage(world);
     const optionsOf = (name: string) => ({
-      ...{ world, storage, name },
+      world,
+      storage,
+      name,
       connect: async (target: { readonly name: string }): Promise<ProbeAnswer> => {
         const answer = this.nodes.find((node) => node.name === target.name)!.answerTo(name);
         if (answer === "none") await new Promise<void>((resolve) => world.clock.after(1_500, resolve));
@@ -168,8 +181,17 @@ class TestSite implements AsyncDisposable {
     });
     for (const name of servers) {
       const record: NodeRecord = {
-        ...{ name, role: "server", wants: "auto", memberId: 1, peerAddress: "", address: "", endpoint: "", apiPort: 1 },
-        ...{ etcdAddress: "", zone: "", isEligible: true },
+        name,
+        role: "server",
+        wants: "auto",
+        memberId: 1,
+        peerAddress: "",
+        address: "",
+        endpoint: "",
+        apiPort: 1,
+        etcdAddress: "",
+        zone: "",
+        isEligible: true,
       };
       await putNode(storage, record);
       if (name !== servers[0]) new ProbeResponder(optionsOf(name)).start();

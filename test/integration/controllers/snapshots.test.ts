@@ -56,7 +56,8 @@ test("a snapshot gets a content, holds its claim until it is taken, and stays un
   const { client } = cluster;
   await client.create(classes, {
     metadata: { name: "disks", annotations: { "snapshot.storage.kubernetes.io/is-default-class": "true" } },
-    ...{ driver: driverName, deletionPolicy: "Delete" },
+    driver: driverName,
+    deletionPolicy: "Delete",
     parameters: {
       "csi.storage.k8s.io/snapshotter-secret-name": "key",
       "csi.storage.k8s.io/snapshotter-secret-namespace": "${volumesnapshot.namespace}",

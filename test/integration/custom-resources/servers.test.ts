@@ -56,7 +56,9 @@ test("other servers start and stop serving a kind at the same time", async () =>
 });
 
 test("a server that lost its connection notices changes afterwards", async () => {
-  const [kept, gone, come] = ["kept.example.com", "gone.example.com", "come.example.com"];
+  const kept = "kept.example.com";
+  const gone = "gone.example.com";
+  const come = "come.example.com";
   await define(cluster, definition(kept, [version("v1", schema("a"))]));
   const { metadata } = await define(cluster, definition(gone, [version("v1", schema("a"))]));
   expect((await other.call("GET", things(gone))).code).toBe(200);

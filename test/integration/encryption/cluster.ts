@@ -77,7 +77,11 @@ export function createTestCluster(servers: string[] = []): TestCluster {
     put,
     async start(name, options = {}) {
       const encryption = await Encryption.start({
-        ...{ world, storage, definitions: resources, file: memoryKeyFile(), name },
+        world,
+        storage,
+        definitions: resources,
+        file: memoryKeyFile(),
+        name,
         servers: async () => [...servers],
         sharedSecret: "the key of the authority",
         keepKeysMs: 0,

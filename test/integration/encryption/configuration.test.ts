@@ -87,7 +87,8 @@ describe("the providers of upstream", () => {
     await using api = await serve(await start(cluster, { text }));
     await api.call("POST", secrets, secret("a"));
     await api.call("POST", "/api/v1/namespaces/default/services", {
-      ...{ metadata: { name: "s" }, spec: { type: "NodePort", ports: [{ port: 80 }] } },
+      metadata: { name: "s" },
+      spec: { type: "NodePort", ports: [{ port: 80 }] },
     });
     const { kvs } = await cluster.storage.range({ key: "/registry/", rangeEnd: "/registry0" });
     const forms = new Set(
@@ -138,12 +139,14 @@ test("a change of the file takes effect without a restart, and a mistake changes
 
 test("values are encrypted anew only when all servers have the new settings, so none is left behind", async () => {
   using cluster = createTestCluster(["m1", "m2"]);
-  const [k1, k2] = [keys("aesgcm", ["k1", key]), keys("aesgcm", ["k2", other])];
+  const k1 = keys("aesgcm", ["k1", key]);
+  const k2 = keys("aesgcm", ["k2", other]);
   const files = ["m1", "m2"].map((name) => ({ name, time: impatientWorld(), text: head + rule("secrets", k1, k2) }));
   const encryptions = files.map((file) =>
     start(cluster, Object.assign(file, { reloads: true }), { ...file.time, ...file }),
   );
-  const [first, second] = [await encryptions[0]!, await encryptions[1]!];
+  const first = await encryptions[0]!;
+  const second = await encryptions[1]!;
   await using late = await serve(second);
   const stop = first.lead(await cluster.leaderKey());
   await eventually("nothing is left to do", async () => (await first.status()).isSettled);
@@ -190,8 +193,13 @@ function handler<Request, Response>(
   const same = (value: Buffer) => value;
   return {
     definition: {
-      ...{ path, requestStream: false, responseStream: false },
-      ...{ requestSerialize: same, requestDeserialize: same, responseSerialize: same, responseDeserialize: same },
+      path,
+      requestStream: false,
+      responseStream: false,
+      requestSerialize: same,
+      requestDeserialize: same,
+      responseSerialize: same,
+      responseDeserialize: same,
     } as const,
     handle: async (call: grpc.ServerUnaryCall<Buffer, Buffer>, done: grpc.sendUnaryData<Buffer>) => {
       if (plugin.delayMs > 0) await Bun.sleep(plugin.delayMs);
@@ -205,14 +213,12 @@ async function startPlugin(): Promise<Plugin> {
   const path = join(testFolder(), "kms.sock");
   let server: grpc.Server | undefined;
   const plugin: Plugin = {
-    ...{
-      path,
-      keyId: "key-1",
-      healthz: "ok",
-      delayMs: 0,
-      lie: undefined,
-      calls: { status: 0, encrypt: 0, decrypt: 0 },
-    },
+    path,
+    keyId: "key-1",
+    healthz: "ok",
+    delayMs: 0,
+    lie: undefined,
+    calls: { status: 0, encrypt: 0, decrypt: 0 },
     kill: () => {
       server?.forceShutdown();
       rmSync(path, { force: true });

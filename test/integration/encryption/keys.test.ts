@@ -41,7 +41,9 @@ describe("an upgrade from a version without encryption", () => {
     expect((await two.call("GET", secrets)).body.items).toHaveLength(4);
     // The keys are on the disks, and no more in the store.
     const { count } = await cluster.storage.range({
-      ...{ key: "/kubun/encryption/handover/", rangeEnd: "/kubun/encryption/handover0", countOnly: true },
+      key: "/kubun/encryption/handover/",
+      rangeEnd: "/kubun/encryption/handover0",
+      countOnly: true,
     });
     expect(count).toBe(0);
     stop();
@@ -121,7 +123,8 @@ describe("a new key", () => {
 
   test("reaches servers whose shared secret was replaced while they run, one after the other", async () => {
     using cluster = createTestCluster(["m1", "m2"]);
-    const [first, second] = [await cluster.start("m1"), await cluster.start("m2")];
+    const first = await cluster.start("m1");
+    const second = await cluster.start("m2");
     const stop = first.lead(await cluster.leaderKey());
     await eventually("the first key is in use", isSettled(first));
     first.share("the key of the next authority");

@@ -52,7 +52,9 @@ function deployment(replicas: number, spec: object = {}) {
 test("a Deployment runs on them, is scaled down, and survives the loss of some", async () => {
   const { cluster, hollow } = await start();
   const tolerations = ["not-ready", "unreachable"].map((why) => ({
-    ...{ key: `node.kubernetes.io/${why}`, operator: "Exists", effect: "NoExecute" },
+    key: `node.kubernetes.io/${why}`,
+    operator: "Exists",
+    effect: "NoExecute",
     tolerationSeconds: 0,
   }));
   await cluster.client.create(resourceReferences.deployments, deployment(100, { tolerations }));
@@ -80,7 +82,9 @@ test("a Deployment runs on them, is scaled down, and survives the loss of some",
 
 test("pods take as long and end as they are told", async () => {
   const lifeOf = (pod: Pod) => ({
-    ...{ startMs: 20, runMs: 20, stopMs: 0 },
+    startMs: 20,
+    runMs: 20,
+    stopMs: 0,
     exitCode: pod.metadata.name === "bad" ? 3 : 0,
   });
   const { cluster } = await start({ lifeOf });

@@ -42,7 +42,11 @@ describe.skipIf(process.getuid?.() !== 0)("images of the cluster", () => {
     const path = scratch();
     const images = createService(path);
     const shared = new ClusterImages({
-      ...{ world, client, nodeName, nodeRole, images },
+      world,
+      client,
+      nodeName,
+      nodeRole,
+      images,
       nodes: async () => (await clientOf(admin).list(resourceReferences.nodes)).items,
       connect: (peer) => ({
         name: `node ${peer.nodeName}`,
@@ -57,7 +61,9 @@ describe.skipIf(process.getuid?.() !== 0)("images of the cluster", () => {
       }),
     });
     return {
-      ...{ client, images, shared },
+      client,
+      images,
+      shared,
       /** Imports an image whose only file has this text, and waits until all nodes know. */
       async load(reference: string, text: string) {
         const tar = join(scratch(), "root.tar");

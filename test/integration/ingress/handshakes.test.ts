@@ -25,7 +25,9 @@ beforeAll(async () => {
     ["", loadTlsContext(await pair("unnamed"))],
   ]);
   server = listenHttp({
-    ...{ hostname: address, port: 0, onRequest: () => () => expect.unreachable() },
+    hostname: address,
+    port: 0,
+    onRequest: () => () => expect.unreachable(),
     tls: {
       ...(await pair("default")),
       find: (name) => contexts.get(name) ?? contexts.get(""),

@@ -13,12 +13,15 @@ let running = 0;
 
 beforeAll(() => {
   server = listenHttp({
-    ...{ hostname: address, port: 0, patience: { headMs: 300, idleMs: 600, stalledMs: 600 } },
+    hostname: address,
+    port: 0,
+    patience: { headMs: 300, idleMs: 600, stalledMs: 600 },
     onRequest: () => (head, stream) => {
       running++;
       const events = {
         onData: ({ length }: Uint8Array) => stream.consume(length),
-        ...{ onEnd: () => undefined, onDrained: () => undefined },
+        onEnd: () => undefined,
+        onDrained: () => undefined,
         onAborted: () => void running--,
       };
       // As an application that needs a while.
@@ -93,7 +96,9 @@ test("headers without an end, and requests without a reader, use a limited amoun
 test("a client that lets too many responses wait loses its connection, and gives their memory back", async () => {
   const limits = new ClientLimits({ connectionsMax: 100, unsentBytesMax: 1_000_000 });
   const limited = listenHttp({
-    ...{ hostname: address, port: 0, limits },
+    hostname: address,
+    port: 0,
+    limits,
     onRequest: () => (_head, stream) => {
       stream.respond({ status: 200, headers: [], hasBody: true });
       stream.write(new Uint8Array(100_000));

@@ -38,14 +38,21 @@ async function start(spec: ServiceTrafficSpec) {
   const defaultBackend = { service: { name: "web", port: { number: 80 } } };
   const upstream = new ClientPool();
   const ingress = new IngressProxy({
-    ...{ world, upstream, endpointSlices, nodeName: "n1", measured: new MeasuredServices(traffic, reporter) },
+    world,
+    upstream,
+    endpointSlices,
+    nodeName: "n1",
+    measured: new MeasuredServices(traffic, reporter),
     ingresses: new MemoryInformer<Ingress>().put({ metadata, spec: { ingressClassName: "kubun", defaultBackend } }),
     classes: new MemoryInformer<IngressClass>().put({
       metadata: { name: "kubun" },
       spec: { controller: "kubun.dev/ingress" },
     }),
     services: new MemoryInformer<Service>().put({ metadata, spec: { ports: [{ port: 80 }] } }),
-    ...{ ports: [80], userOfPort: () => undefined, onPorts: () => undefined, onCertificates: () => undefined },
+    ports: [80],
+    userOfPort: () => undefined,
+    onPorts: () => undefined,
+    onCertificates: () => undefined,
   });
   await ingress.start();
   const front = listenHttp({
@@ -54,14 +61,20 @@ async function start(spec: ServiceTrafficSpec) {
     onRequest: (client) => ingress.onRequest({ ...client, port: 80 }),
   });
   return {
-    ...{ world, reports, traffic, good, bad },
+    world,
+    reports,
+    traffic,
+    good,
+    bad,
     post: (body: string | Uint8Array = "") => fetch(`http://127.0.0.1:${front.port}/`, { method: "POST", body }),
     /** Resolves when the proxy has reported a request. */
     isReported: () => until(() => world.advance(0).then(() => reports.length > 0)),
     addEndpoint({ hostname = "", port = 0 }: typeof good) {
       endpointSlices.put({
         metadata: { ...metadata, name: hostname, labels: { "kubernetes.io/service-name": "web" } },
-        ...{ addressType: "IPv4", endpoints: [{ addresses: [hostname] }], ports: [{ name: "", port }] },
+        addressType: "IPv4",
+        endpoints: [{ addresses: [hostname] }],
+        ports: [{ name: "", port }],
       });
     },
     async [Symbol.asyncDispose]() {
@@ -102,6 +115,10 @@ test("a canary gets its share, however many pods it has, and its errors are coun
   expect(failed).toBeWithin(15, 50);
   await proxy.world.advance(10_000);
   expect(proxy.reports.reduce((sum, each) => sumOfTraffic(sum, each ?? {}), noTraffic)).toEqual({
-    ...{ requests: 300, responses: 300, errors: failed, newResponses: failed, newErrors: failed },
+    requests: 300,
+    responses: 300,
+    errors: failed,
+    newResponses: failed,
+    newErrors: failed,
   });
 });

@@ -71,9 +71,17 @@ beforeAll(async () => {
   // A plan that has taken long delays the next one. With this clock, routes are in force at once on a busy machine, too.
   const world = { ...system, clock: { ...system.clock, monotonicMs: () => 0 } };
   ingress = new IngressProxy({
-    ...{ world, nodeName: "n1", upstream },
-    ...{ ingresses, classes, services, endpointSlices, onCertificates: () => undefined },
-    ...{ ports: [80], userOfPort: () => undefined, onPorts: () => undefined },
+    world,
+    nodeName: "n1",
+    upstream,
+    ingresses,
+    classes,
+    services,
+    endpointSlices,
+    onCertificates: () => undefined,
+    ports: [80],
+    userOfPort: () => undefined,
+    onPorts: () => undefined,
   });
   await ingress.start();
   front = listenHttp({ hostname: address, port: 0, onRequest: (client) => ingress.onRequest({ ...client, port: 80 }) });
@@ -90,7 +98,8 @@ afterAll(async () => {
 describe("what passes through", () => {
   test("a large body in both directions, and the address of the client", async () => {
     const echo = Bun.serve({
-      ...{ hostname: address, port: 0 },
+      hostname: address,
+      port: 0,
       fetch: async (request) => {
         const headers = {
           client: request.headers.get("x-forwarded-for") ?? "",
@@ -113,7 +122,8 @@ describe("what passes through", () => {
 
   test("the path without the prefix of the Ingress, if an annotation says so", async () => {
     const echo = Bun.serve({
-      ...{ hostname: address, port: 0 },
+      hostname: address,
+      port: 0,
       fetch: ({ url: asked }) => new Response(new URL(asked).pathname),
     });
     servers.push({ close: () => echo.stop(true) });
@@ -124,7 +134,8 @@ describe("what passes through", () => {
   test("events of a server arrive one by one", async () => {
     const next = Promise.withResolvers<void>();
     const events = Bun.serve({
-      ...{ hostname: address, port: 0 },
+      hostname: address,
+      port: 0,
       fetch: () =>
         new Response(
           new ReadableStream({
@@ -149,7 +160,8 @@ describe("what passes through", () => {
 
   test("WebSockets", async () => {
     const chat = Bun.serve({
-      ...{ hostname: address, port: 0 },
+      hostname: address,
+      port: 0,
       fetch: (request, server) => (server.upgrade(request) ? undefined : new Response("no", { status: 400 })),
       websocket: { message: (socket, message) => void socket.send(`you said ${String(message)}`) },
     });
@@ -216,7 +228,8 @@ describe("HTTP/2", () => {
     const client = connectHttp2(url);
     const call = async (index: number): Promise<readonly [string, unknown, unknown]> => {
       const stream = client.request({ ":method": "POST", ":path": `/grpc/${index}`, te: "trailers" });
-      let [path, trailers]: [unknown, IncomingHttpHeaders] = ["", {}];
+      let path: unknown = "";
+      let trailers: IncomingHttpHeaders = {};
       stream.on("response", (headers) => (path = headers["path"]));
       stream.on("trailers", (headers) => (trailers = headers));
       stream.end(`message ${index}`);

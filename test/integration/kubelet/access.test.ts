@@ -32,8 +32,13 @@ beforeAll(async () => {
   t = await startKubelet({ isAccepted: async ({ username }) => !revoked.has(username) });
   world = createFakeWorld();
   server = await serveKubelet({
-    ...{ world, api: t.kubelet.api, address: "127.0.0.1", port: 0, ...kubeletPair },
-    ...{ apiServerCa: authority.certificate, clientCa: usersAuthority.certificate },
+    world,
+    api: t.kubelet.api,
+    address: "127.0.0.1",
+    port: 0,
+    ...kubeletPair,
+    apiServerCa: authority.certificate,
+    clientCa: usersAuthority.certificate,
   });
   await t.createPod("web", {});
   await t.untilPhase("web", "Running");
@@ -186,10 +191,19 @@ describe("authorization", () => {
   test("no spelling of a path gives the rights of another one", async () => {
     const token = await tokenOf("metrics");
     const paths = [
-      ...["//exec/default/web/app", "/metrics/../exec/default/web/app", "/metrics/%2e%2e/exec/default/web/app"],
-      ...["/metrics%2f..%2fexec/default/web/app", "/%65xec/default/web/app", "/metrics/..;/exec/default/web/app"],
-      ...["/exec/default/web/app?x=/metrics", "/exec/default/web/app#/metrics", "/Metrics", "\\exec\\default\\web"],
-      ...["//metrics/exec/default/web/app", "https://x/metrics", "/metrics/..\\exec/default/web/app"],
+      "//exec/default/web/app",
+      "/metrics/../exec/default/web/app",
+      "/metrics/%2e%2e/exec/default/web/app",
+      "/metrics%2f..%2fexec/default/web/app",
+      "/%65xec/default/web/app",
+      "/metrics/..;/exec/default/web/app",
+      "/exec/default/web/app?x=/metrics",
+      "/exec/default/web/app#/metrics",
+      "/Metrics",
+      "\\exec\\default\\web",
+      "//metrics/exec/default/web/app",
+      "https://x/metrics",
+      "/metrics/..\\exec/default/web/app",
     ];
     for (const path of paths) {
       const line = await send(`GET ${path} HTTP/1.1\r\nAuthorization: Bearer ${token}`);
@@ -210,7 +224,8 @@ describe("authorization", () => {
   });
 
   test("fails closed while the API server does not answer", async () => {
-    const [pair, token] = [await issue(usersAuthority, "late-admin", "system:masters"), await tokenOf("metrics")];
+    const pair = await issue(usersAuthority, "late-admin", "system:masters");
+    const token = await tokenOf("metrics");
     t.isLost = () => true;
     expect(await call("/healthz", { pair })).toStartWith("500 Authorization error (user=late-admin, verb=get");
     expect(await call("/healthz", { token })).toBe("401 Unauthorized");
@@ -283,7 +298,9 @@ describe("/logs/", () => {
 describe("connections", () => {
   const healthz = async () =>
     createKubeletConnector({
-      ...{ ca: authority.certificate, cert: apiServerPair.certificate, key: apiServerPair.key },
+      ca: authority.certificate,
+      cert: apiServerPair.certificate,
+      key: apiServerPair.key,
     }).request({ nodeName: "node-1", address: "127.0.0.1", port: server.port }, "/healthz", {});
 
   test("1,500 silent ones keep no API server out, and end after 15 seconds", async () => {

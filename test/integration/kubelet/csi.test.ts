@@ -29,7 +29,9 @@ async function start(spec: CSIDriverSpec = { attachRequired: false }) {
   t.host.putSocket(socket, "1");
   await t.eventually(() => driver.registrations.length > 0);
   return {
-    ...{ t, driver, client },
+    t,
+    driver,
+    client,
     async bind(volume: PersistentVolumeSpec = { csi }) {
       const size = { storage: "1Gi" };
       const shared = { accessModes: ["ReadWriteOnce" as const], volumeMode: volume.volumeMode ?? "Filesystem" };

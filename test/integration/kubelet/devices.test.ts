@@ -111,7 +111,8 @@ test("a pod starts with its devices when its claim is reserved for it and the dr
 test("a claim that pods share is prepared once, and unprepared after the last pod", async () => {
   await using t = await startWithDriver();
   t.register("1");
-  const [a, b] = [await t.podOn("a", "shared"), await t.podOn("b", "shared")];
+  const a = await t.podOn("a", "shared");
+  const b = await t.podOn("b", "shared");
   await t.claim("shared", [a, b]);
   await t.untilPhase("a", "Running");
   await t.untilPhase("b", "Running");

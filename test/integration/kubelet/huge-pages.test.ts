@@ -24,7 +24,8 @@ test("pods get the huge pages that they ask for, and no others", async () => {
   const script = ({ resources }: ContainerConfig) => (limits.push(resources.hugePages), {});
   await using node = await startKubelet({ host, simulation: { script } });
   expect(node.kubelet.node?.status?.allocatable).toMatchObject({
-    ...{ "hugepages-2Mi": "64Mi", "hugepages-1Gi": "0" },
+    "hugepages-2Mi": "64Mi",
+    "hugepages-1Gi": "0",
     memory: `${1024 - 100 - 64}Mi`,
   });
 

@@ -74,7 +74,8 @@ afterEach(async () => {
 
 /** Two members that are connected in both directions. */
 async function pair(): Promise<readonly [End, End]> {
-  const [a, b] = [await End.open(1), await End.open(2)];
+  const a = await End.open(1);
+  const b = await End.open(2);
   a.knows([2, b.address]);
   b.knows([1, a.address]);
   await Promise.all([a.reach(b, 2), b.reach(a, 1)]);
@@ -113,7 +114,8 @@ describe("messages", () => {
   });
 
   test("reach a member that has no address of the sender: it answers on the same connection", async () => {
-    const [a, b] = [await End.open(1), await End.open(2)];
+    const a = await End.open(1);
+    const b = await End.open(2);
     a.knows([2, b.address]);
     b.knows();
     await a.reach(b, 2);
@@ -198,7 +200,8 @@ describe("a broken connection", () => {
 
 describe("a connection is refused", () => {
   test("with a certificate of another authority", async () => {
-    const [a, stranger] = [await End.open(1), await End.open(2, { authority: "others" })];
+    const a = await End.open(1);
+    const stranger = await End.open(2, { authority: "others" });
     a.knows([2, stranger.address]);
     stranger.knows([1, a.address]);
     await until(() => a.unreachable.length > 1 && stranger.unreachable.length > 1);
@@ -208,14 +211,16 @@ describe("a connection is refused", () => {
   });
 
   test("when the listening member has such a certificate", async () => {
-    const [a, stranger] = [await End.open(1), await End.open(2, { authority: "others" })];
+    const a = await End.open(1);
+    const stranger = await End.open(2, { authority: "others" });
     a.knows([2, stranger.address]);
     await until(() => a.unreachable.length > 1);
     expect(a.reasons()[0]).toStartWith("its certificate is not valid: ");
   });
 
   test("with a certificate for another cluster by the same authority", async () => {
-    const [a, stranger] = [await End.open(1), await End.open(2, { clusterId: "c2" })];
+    const a = await End.open(1);
+    const stranger = await End.open(2, { clusterId: "c2" });
     stranger.knows([1, a.address]);
     await until(() => a.reasons().length > 0 || stranger.reasons().length > 1);
     a.knows([2, stranger.address]);
@@ -225,7 +230,8 @@ describe("a connection is refused", () => {
   });
 
   test("when another member listens at the address", async () => {
-    const [a, other] = [await End.open(1), await End.open(3)];
+    const a = await End.open(1);
+    const other = await End.open(3);
     a.knows([2, other.address]);
     await until(() => a.unreachable.length > 0);
     expect(a.reasons()[0]).toBe("member 3 answers where 2 should be");
@@ -233,7 +239,8 @@ describe("a connection is refused", () => {
   });
 
   test("with the id of the receiving member", async () => {
-    const [a, twin] = [await End.open(1), await End.open(1)];
+    const a = await End.open(1);
+    const twin = await End.open(1);
     twin.knows([2, a.address]);
     await until(() => [...a.reasons(), ...twin.reasons()].includes("it has the id of this member"));
   });
@@ -245,7 +252,9 @@ describe("a connection is refused", () => {
       const closed = Promise.withResolvers<void>();
       const received: Uint8Array[] = [];
       await Bun.connect({
-        ...{ hostname: "127.0.0.1", port: a.transport.port, ...tls },
+        hostname: "127.0.0.1",
+        port: a.transport.port,
+        ...tls,
         socket: {
           open: (socket) => void socket.write(Uint8Array.of(2, 0, 0, 0, 1, 0, 1, 0, 0, 2, 7)),
           data: (_socket, bytes) => void received.push(bytes),
@@ -463,7 +472,9 @@ async function rawMember(memberId: number): Promise<RawMember> {
     hasGreeted = true;
   });
   const listener = Bun.listen({
-    ...{ hostname: "127.0.0.1", port: 0, tls: { ca, cert, key, requestCert: true, rejectUnauthorized: false } },
+    hostname: "127.0.0.1",
+    port: 0,
+    tls: { ca, cert, key, requestCert: true, rejectUnauthorized: false },
     socket: {
       open: (opened) => void (socket = opened),
       data: (_socket, bytes) => reader.push(bytes),

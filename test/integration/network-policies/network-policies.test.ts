@@ -28,7 +28,9 @@ describe("the network policies of a node", () => {
     world = createFakeWorld();
     api = await startServer({ world });
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
-    [paths, isCutOff, events] = [[], false, []];
+    paths = [];
+    isCutOff = false;
+    events = [];
     table = {
       family: "IPv4",
       isBroken: false,
@@ -50,7 +52,10 @@ describe("the network policies of a node", () => {
       close: () => undefined,
     };
     policies = new NetworkPolicies({
-      ...{ world, tables: [table], nodeName: "node-1", nodes: new MemoryInformer<Node>() },
+      world,
+      tables: [table],
+      nodeName: "node-1",
+      nodes: new MemoryInformer<Node>(),
       client: createClient({
         async transport(request) {
           if (isCutOff) throw new Error("cut off");
@@ -78,13 +83,17 @@ describe("the network policies of a node", () => {
 
   const deny = (namespace = "default") =>
     client.create(networkPolicies, {
-      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "deny", namespace } },
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: "deny", namespace },
       spec: { podSelector: {} },
     });
 
   async function createPod(name: string, podIp?: string): Promise<Pod> {
     const pod = await client.create(pods, {
-      ...{ apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "default" } },
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name, namespace: "default" },
       spec: { nodeName: "node-1", containers: [{ name: "main", image: "x" }], automountServiceAccountToken: false },
     });
     return podIp === undefined ? pod : setAddress(pod, podIp);

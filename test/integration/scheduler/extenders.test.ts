@@ -112,7 +112,10 @@ test("extenders bind pods, and a failed binding is tried again", async () => {
         expect(url).toBe("http://extender.test/v1/bind");
         const target = { apiVersion: "v1", kind: "Node", name: node };
         await cluster.client.createSubresource(resources.pods, { name: name!, namespace }, "binding", {
-          ...{ apiVersion: "v1", kind: "Binding", metadata: { name, namespace }, target },
+          apiVersion: "v1",
+          kind: "Binding",
+          metadata: { name, namespace },
+          target,
         });
         return {};
       },

@@ -16,8 +16,19 @@ import { times } from "./times.ts";
 import { urls } from "./url.ts";
 
 const everywhere = [
-  ...[operators, standard, times, optionals, strings, lists, regexes],
-  ...[urls, network, quantities, semvers, formats, authorizers],
+  operators,
+  standard,
+  times,
+  optionals,
+  strings,
+  lists,
+  regexes,
+  urls,
+  network,
+  quantities,
+  semvers,
+  formats,
+  authorizers,
 ];
 
 export const kubernetesFunctions = new FunctionTable(everywhere);

@@ -28,7 +28,8 @@ function checkRange(position: bigint, max: number): number {
 function substring(text: string, start: bigint, end: bigint): string {
   if (start > end) throw new EvaluationError(`invalid substring range. start: ${start}, end: ${end}`);
   const length = textLength(text);
-  const [from, to] = [checkRange(start, length), checkRange(end, length)];
+  const from = checkRange(start, length);
+  const to = checkRange(end, length);
   return text.slice(offsetOf(text, from), offsetOf(text, to));
 }
 

@@ -106,7 +106,8 @@ function nodeOf(schema: Schema, name: string, isResource = isEmbedded(schema)): 
     const node = nodeOf(own, `${name}.${key}`);
     if (node) properties.set(key, node);
   }
-  const [valueSchema, itemSchema] = [valuesOf(schema), itemsOf(schema)];
+  const valueSchema = valuesOf(schema);
+  const itemSchema = itemsOf(schema);
   const values = valueSchema && nodeOf(valueSchema, `${name}.@values`);
   const items = itemSchema && nodeOf(itemSchema, `${name}.@items`);
   if (rules.length === 0 && properties.size === 0 && !values && !items) return undefined;

@@ -19,7 +19,8 @@ export function* creationProblems(state: ClusterState, context: RuleContext): It
   const refused = (kind: string, metadata: ObjectMeta, present: number, wanted: number): Finding[] => {
     const event = context.warningOf(metadata);
     if (present >= wanted || event?.reason !== "FailedCreate") return [];
-    const [since, detail] = [event.firstTimestamp ?? event.eventTime, event.message];
+    const since = event.firstTimestamp ?? event.eventTime;
+    const detail = event.message;
     const severity = present > 0 ? "warning" : "critical";
     return [{ code: "PodsNotCreated", severity, ...described(kind, metadata), since, detail }];
   };

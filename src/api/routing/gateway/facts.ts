@@ -76,7 +76,10 @@ export interface Finding {
 }
 
 export const finding = (type: string, isTrue: boolean, reason: string, message = ""): Finding => ({
-  ...{ type, status: isTrue ? "True" : "False", reason, message },
+  type,
+  status: isTrue ? "True" : "False",
+  reason,
+  message,
 });
 
 /** Conditions of kubun's own are there only while something is wrong. */

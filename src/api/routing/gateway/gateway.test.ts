@@ -54,11 +54,16 @@ function factsOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Part
     { metadata: { name: "other" }, spec: { controllerName: "example.com/other" } },
   ];
   return {
-    ...{ gateways: collection(...gateways), httpRoutes: collection(...httpRoutes), grpcRoutes: collection() },
-    ...{ grants: collection(...grants), classes: collection(...classes) },
+    gateways: collection(...gateways),
+    httpRoutes: collection(...httpRoutes),
+    grpcRoutes: collection(),
+    grants: collection(...grants),
+    classes: collection(...classes),
     namespaces: collection({ metadata: { name: "b", labels: { team: "b" } } }),
     services: collection(service("a/web"), service("b/web")),
-    ...{ userOfPort: () => undefined, problemOfSecret: () => undefined, ownerOfHost: () => undefined },
+    userOfPort: () => undefined,
+    problemOfSecret: () => undefined,
+    ownerOfHost: () => undefined,
     ...more,
   };
 }
@@ -82,7 +87,9 @@ describe("listeners", () => {
       "two protocols on a port",
       [http, { ...https, port: 80 }],
       Array.from({ length: 2 }, () => [
-        ...["Accepted=False:ProtocolConflict", "Programmed=False:Invalid", "Conflicted=True:ProtocolConflict"],
+        "Accepted=False:ProtocolConflict",
+        "Programmed=False:Invalid",
+        "Conflicted=True:ProtocolConflict",
       ]),
     ],
     [
@@ -275,10 +282,12 @@ describe("rules", () => {
       route("a/exact", { hostnames: ["a.b.test"], rules: rules("exactly") }),
     ];
     const table = new RouteTable(plan({ gateways: [gateway("a/g")], httpRoutes }).ports.get(80)!.routes);
-    const owner = (host: string) =>
-      table.find({ ...{ method: "GET", path: "/", target: "/", headers: [] }, host })?.owner;
+    const owner = (host: string) => table.find({ method: "GET", path: "/", target: "/", headers: [], host })?.owner;
     expect([owner("x.test"), owner("x.b.test"), owner("a.b.test"), owner("test")]).toEqual([
-      ...["HTTPRoute a/old", "HTTPRoute a/old", "HTTPRoute a/exact", undefined],
+      "HTTPRoute a/old",
+      "HTTPRoute a/old",
+      "HTTPRoute a/exact",
+      undefined,
     ]);
   });
 });

@@ -42,7 +42,12 @@ export function judgeListeners(
       ? finding("Accepted", isAccepted, conflict?.reason ?? "Accepted", conflict?.message)
       : finding("Accepted", false, "UnsupportedProtocol", `${protocol} is not supported; HTTP and HTTPS are`);
     return {
-      ...{ gateway, listener, kinds, certificates, isAccepted, isProgrammed },
+      gateway,
+      listener,
+      kinds,
+      certificates,
+      isAccepted,
+      isProgrammed,
       findings: [
         accepted,
         finding("Programmed", isProgrammed, isProgrammed ? "Programmed" : "Invalid"),
@@ -101,8 +106,12 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
     const problem = facts.problemOfSecret(key);
     if (problem !== undefined) return none("InvalidCertificateRef", `Secret ${key}: ${problem}`);
     certificates.push({
-      ...{ owner: `Gateway ${namespace}/${gatewayName}`, hosts: [hostname], isImplicit: false, isOfGateway: true },
-      ...{ namespace: to.namespace, secret: to.name },
+      owner: `Gateway ${namespace}/${gatewayName}`,
+      hosts: [hostname],
+      isImplicit: false,
+      isOfGateway: true,
+      namespace: to.namespace,
+      secret: to.name,
     });
   }
   return { certificates, problem: undefined };

@@ -42,8 +42,10 @@ function tryMatchesOf(kind: string, { spec: { rules = [] } }: GatewayRoute) {
 
 function httpMatches({ matches = [] }: HttpRouteRule, compile: Compile): readonly Match[] {
   return (matches.length === 0 ? [{}] : matches).map(({ path, headers, queryParams, method }) => ({
-    ...{ path: pathOf(path?.type, path?.value, compile), method },
-    ...{ headers: valuesOf(inLowerCase(headers), compile), query: valuesOf(queryParams, compile) },
+    path: pathOf(path?.type, path?.value, compile),
+    method,
+    headers: valuesOf(inLowerCase(headers), compile),
+    query: valuesOf(queryParams, compile),
   }));
 }
 

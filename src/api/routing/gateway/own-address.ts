@@ -41,7 +41,9 @@ export function ownService(gateway: Gateway, before: Service | undefined): Servi
     ...before,
     metadata: {
       ...before?.metadata,
-      ...{ namespace, name: serviceName, labels: { [gatewayLabel]: name.length > lengthMax ? serviceName : name } },
+      namespace,
+      name: serviceName,
+      labels: { [gatewayLabel]: name.length > lengthMax ? serviceName : name },
       ownerReferences: [newControllerRef(gateway, gatewayKind)],
     },
     // With this policy, applications see the addresses of clients.
@@ -57,7 +59,8 @@ export function ownEndpoints(service: Service, nodes: readonly Node[]): Endpoint
   const family = familiesOf(service)[0]!;
   return {
     metadata: {
-      ...{ namespace, name },
+      namespace,
+      name,
       labels: {
         "kubernetes.io/service-name": name,
         "endpointslice.kubernetes.io/managed-by": "gateway-controller.kubun.dev",

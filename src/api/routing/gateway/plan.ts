@@ -189,8 +189,12 @@ class Planner {
     if (host === "") return none("NoHostnames", "give the route hostnames");
     if (!this.claims.mayCertify(host, gateway, route)) return none("HostConflict", `another namespace has ${host}`);
     open?.certificates.push({
-      ...{ owner: `Gateway ${keyOf(gateway)}`, namespace: gateway.metadata.namespace!, secret: secretForHost(host) },
-      ...{ hosts: [host], isImplicit: true, isOfGateway: true },
+      owner: `Gateway ${keyOf(gateway)}`,
+      namespace: gateway.metadata.namespace!,
+      secret: secretForHost(host),
+      hosts: [host],
+      isImplicit: true,
+      isOfGateway: true,
     });
     return [];
   }
@@ -201,7 +205,10 @@ class Planner {
       gateway,
       findings: [acceptedOf(listeners)],
       listeners: listeners.map(({ listener: { name }, kinds: supportedKinds, findings, attachedRoutes }) => ({
-        ...{ name, supportedKinds, findings, attachedRoutes },
+        name,
+        supportedKinds,
+        findings,
+        attachedRoutes,
       })),
     };
   }

@@ -85,13 +85,17 @@ function filtersOf(filters: readonly HttpRouteFilter[] = [], resolve: Resolve): 
   const find = (type: string): HttpRouteFilter | undefined => filters.find((each) => each.type === type);
   const unknown = filters.find(({ type }) => !filterTypes.has(type));
   if (unknown) throw new Unsupported("UnsupportedValue", `the filter ${unknown.type}`);
-  const [to, changed] = [find("RequestRedirect")?.requestRedirect, find("URLRewrite")?.urlRewrite];
+  const to = find("RequestRedirect")?.requestRedirect;
+  const changed = find("URLRewrite")?.urlRewrite;
   if (to && changed) throw new Unsupported("IncompatibleFilters", "a redirect together with a rewrite");
   return {
     requestHeaders: headersOf(find("RequestHeaderModifier")?.requestHeaderModifier),
     responseHeaders: headersOf(find("ResponseHeaderModifier")?.responseHeaderModifier),
     redirect: to && {
-      ...{ status: to.statusCode ?? 302, scheme: to.scheme, host: to.hostname, port: to.port },
+      status: to.statusCode ?? 302,
+      scheme: to.scheme,
+      host: to.hostname,
+      port: to.port,
       path: pathChange(to.path),
     },
     rewrite: changed && { host: changed.hostname, path: pathChange(changed.path) },
@@ -104,10 +108,7 @@ function filtersOf(filters: readonly HttpRouteFilter[] = [], resolve: Resolve): 
 }
 
 const headerFilters: readonly string[] = ["RequestHeaderModifier", "ResponseHeaderModifier"];
-const filterTypes: ReadonlySet<string> = new Set([
-  ...headerFilters,
-  ...["RequestRedirect", "URLRewrite", "RequestMirror"],
-]);
+const filterTypes: ReadonlySet<string> = new Set([...headerFilters, "RequestRedirect", "URLRewrite", "RequestMirror"]);
 
 function headersOf(modifier: HeaderModifier | undefined): HeaderChange | undefined {
   if (modifier === undefined) return undefined;

@@ -17,7 +17,8 @@ const requests = { group: "certificates.k8s.io", resource: "podcertificatereques
 const clockSkewMsMax = 5 * 60_000;
 
 export function podCertificateChecks(context: PluginContext): AdmissionPlugin {
-  const [isRequest, isAnswer] = [forResource(requests), forResource(requests, "status")];
+  const isRequest = forResource(requests);
+  const isAnswer = forResource(requests, "status");
   return {
     name: "PodCertificateChecks",
     isRequired: true,

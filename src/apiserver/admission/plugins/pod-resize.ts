@@ -35,7 +35,8 @@ export function podResizeValidator(context: PluginContext): AdmissionPlugin {
 function lacksOf(pod: Pod, node: Node): string[] {
   const requests = podAmounts(pod, "requests");
   return ["cpu", "memory"].flatMap((name) => {
-    const [requested, allocatable] = [requests.get(name), parseQuantity(node.status?.allocatable?.[name] ?? "0")];
+    const requested = requests.get(name);
+    const allocatable = parseQuantity(node.status?.allocatable?.[name] ?? "0");
     if (!requested || requested.nanos <= allocatable.nanos) return [];
     const amountOf = name === "cpu" ? quantityMilliValue : quantityValue;
     return [`${name}, requested: ${amountOf(requested)}, allocatable: ${amountOf(allocatable)}`];

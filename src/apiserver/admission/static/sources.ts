@@ -30,7 +30,9 @@ export function sources<T>(context: PluginContext, options: SourcesOptions<T>): 
       const path = document === undefined ? undefined : configurationOf(kind).read(document).staticManifestsDir;
       if (!path) return;
       await context.staticFolders.follow({
-        ...{ path, definitions, read: () => readManifests(path) },
+        path,
+        definitions,
+        read: () => readManifests(path),
         onChange: (objects) => void (ofFolder = compile(fixedSource(objects, definitions))()),
       });
     },

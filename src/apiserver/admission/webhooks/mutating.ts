@@ -71,7 +71,9 @@ function patchedObject(
   const type = typeOfObject(of);
   try {
     const { object } = applyPatch({
-      ...{ contentType: "application/json-patch+json", original, patch },
+      contentType: "application/json-patch+json",
+      original,
+      patch,
       ...(type === undefined ? {} : { type }),
     });
     if (isStoredKind(of)) of.definition.defaults?.(object);

@@ -106,7 +106,9 @@ export class IssuerKeys {
     const { certificateAuthority } = this.#issuer;
     const answer = await exchange(this.#world, this.#transport, {
       ...atUrl(url),
-      ...{ method: "GET", headers: [["accept", "application/json"]], body: undefined },
+      method: "GET",
+      headers: [["accept", "application/json"]],
+      body: undefined,
       trust: certificateAuthority ? { caBundle: new TextEncoder().encode(certificateAuthority).toBase64() } : {},
       timeoutMs: answerWithinMs,
     });

@@ -61,8 +61,11 @@ export const issuerSchema: Schema = {
   required: ["issuer", "claimMappings"],
   properties: {
     issuer: fields({
-      ...{ url: text, discoveryURL: text, certificateAuthority: text },
-      ...{ audiences: list(text), audienceMatchPolicy: text },
+      url: text,
+      discoveryURL: text,
+      certificateAuthority: text,
+      audiences: list(text),
+      audienceMatchPolicy: text,
     }),
     claimValidationRules: list(fields({ ...claimOrExpression, requiredValue: text, message: text })),
     claimMappings: fields({

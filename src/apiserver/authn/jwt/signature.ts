@@ -4,8 +4,15 @@ import { TokenError } from "../token-authenticator.ts";
 import type { Claims } from "./claims.ts";
 
 export const allAlgorithms: readonly string[] = [
-  ...["RS256", "RS384", "RS512", "ES256", "ES384", "ES512"],
-  ...["PS256", "PS384", "PS512"],
+  "RS256",
+  "RS384",
+  "RS512",
+  "ES256",
+  "ES384",
+  "ES512",
+  "PS256",
+  "PS384",
+  "PS512",
 ];
 
 export interface KeySet {

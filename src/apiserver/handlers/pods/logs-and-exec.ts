@@ -57,7 +57,8 @@ function execOptions({ context }: ResourceRequest, { name, kind }: Subresource):
   const given = (["stdin", "stdout", "stderr", "tty"] as const).filter((each) => isTrue(parameters.get(each)));
   const container = parameters.get("container");
   return {
-    ...{ kind, apiVersion: "v1" },
+    kind,
+    apiVersion: "v1",
     ...Object.fromEntries(given.map((each) => [each, true])),
     ...(container ? { container } : {}),
     ...(name === "exec" ? { command: parameters.getAll("command") } : {}),

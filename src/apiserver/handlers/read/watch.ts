@@ -58,7 +58,8 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     marksInitialEnd: parameters.sendsInitialEvents && parameters.wantsBookmarks,
     wantsBookmarks: parameters.wantsBookmarks,
     revision: beginning.revision,
-    ...{ pause, pauseDelivery: request.large.pauseDelivery },
+    pause,
+    pauseDelivery: request.large.pauseDelivery,
     bufferBytesMax: limits.watchBufferBytesMax,
     onClose: (why) => {
       cancelTimer();

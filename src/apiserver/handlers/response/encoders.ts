@@ -141,7 +141,8 @@ export function localEncoders(served: Served): WatchEncoders {
   };
   return {
     ...framings.json,
-    ...{ first: plain, rest: plain },
+    first: plain,
+    rest: plain,
     error: (status) => event("ERROR", status),
     bookmark: (object) => event("BOOKMARK", object),
   };

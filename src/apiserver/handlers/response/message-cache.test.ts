@@ -13,7 +13,8 @@ test("a message is kept for one entry and version, for a minute, and while there
     const fresh = new Uint8Array(bytes);
     return cache.get(definition, entry, () => fresh) !== fresh;
   };
-  const [entry, large] = [newEntry(), newEntry()];
+  const entry = newEntry();
+  const large = newEntry();
   expect([isKept(entry), isKept(entry), isKept(newEntry()), isKept(entry, kinds.newEvents as never)]).toEqual([
     false,
     true,

@@ -16,7 +16,8 @@ export async function overWebSocket(
   const isWatch = info.type === "resource" && info.verb === "watch" && hasJson(response);
   const isLog = info.type === "resource" && info.subresource === "log";
   if (!response.ok || !response.body || key === null || !(isWatch || isLog)) return undefined;
-  const [fromClient, toClient] = [new TransformStream<Uint8Array>(), new TransformStream<Uint8Array>()];
+  const fromClient = new TransformStream<Uint8Array>();
+  const toClient = new TransformStream<Uint8Array>();
   const socket = createWebSocket({ readable: fromClient.readable, writable: toClient.writable });
   const offered = offeredProtocols(request.headers.get("sec-websocket-protocol")).protocols;
   // A browser that has offered protocols closes the socket unless one is chosen.

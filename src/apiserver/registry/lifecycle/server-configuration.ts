@@ -6,9 +6,12 @@ import type { LifecycleRules } from "./rules.ts";
 
 /** The plurals of `admissionregistration.k8s.io`. */
 export const admissionConfigurations: readonly string[] = [
-  ...["mutatingwebhookconfigurations", "validatingwebhookconfigurations"],
-  ...["mutatingadmissionpolicies", "mutatingadmissionpolicybindings"],
-  ...["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
+  "mutatingwebhookconfigurations",
+  "validatingwebhookconfigurations",
+  "mutatingadmissionpolicies",
+  "mutatingadmissionpolicybindings",
+  "validatingadmissionpolicies",
+  "validatingadmissionpolicybindings",
 ];
 
 const configurations: Readonly<Record<string, readonly string[]>> = {

@@ -108,7 +108,8 @@ class ServiceIpAllocation {
     const fail = (why: string) => invalidAddress(service, address, why);
     if (requested !== undefined) checkAddress(ranges, address, fail);
     this.#take.push({
-      ...{ key: addressKey(address), value: addressOf(service, address, this.#options.world) },
+      key: addressKey(address),
+      value: addressOf(service, address, this.#options.world),
       ...(requested === undefined ? {} : { taken: () => fail("provided IP is already allocated") }),
     });
     return address;

@@ -6,7 +6,9 @@ const path = "/api/v1/namespaces/default/pods";
 const by = { user: { username: "u", groups: [] }, manager: "m" };
 const random = { float: () => 0.5, bytes: (length: number) => new Uint8Array(length), uuid: () => "uid" };
 const pod = (name: string, more: object = {}) => ({
-  ...{ apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "default" } },
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name, namespace: "default" },
   spec: { containers: [{ name: "main" }], ...more },
 });
 

@@ -66,7 +66,11 @@ const errorLengthMax = 500;
 /** Rejects with the end of what the program has written to its standard error. */
 export async function run(command: readonly string[], { signal, input = "", env }: RunOptions): Promise<void> {
   const child = Bun.spawn([...command], {
-    ...{ stdin: new Blob([input]), stdout: "ignore", stderr: "pipe", killSignal: "SIGKILL", ...(signal && { signal }) },
+    stdin: new Blob([input]),
+    stdout: "ignore",
+    stderr: "pipe",
+    killSignal: "SIGKILL",
+    ...(signal && { signal }),
     env: { ...process.env, ...env },
   });
   let errors = "";

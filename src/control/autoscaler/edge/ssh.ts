@@ -15,9 +15,14 @@ export function sshProvider(settings: ProviderSettings): Provider {
     const { user, keyFile } = pool.spec.provider.ssh!;
     const options = ["BatchMode=yes", "ConnectTimeout=5", "LogLevel=ERROR", "StrictHostKeyChecking=accept-new"];
     const command = [
-      ...["ssh", "-i", join(settings.folder, keyFile), "-l", user],
+      "ssh",
+      "-i",
+      join(settings.folder, keyFile),
+      "-l",
+      user,
       ...[...options, `UserKnownHostsFile=${join(settings.folder, "known_hosts")}`].flatMap((each) => ["-o", each]),
-      ...[machine.host!, user === "root" ? "sh -e" : "sudo -n sh -e"],
+      machine.host!,
+      user === "root" ? "sh -e" : "sudo -n sh -e",
     ];
     return run(command, { input: script, signal });
   }

@@ -10,7 +10,9 @@ export function webhookProvider(settings: ProviderSettings): Provider {
     const bearer = tokenFile && (await Bun.file(join(settings.folder, tokenFile)).text()).trim();
     const response = await fetch(url, {
       // A redirect would take the join token elsewhere.
-      ...{ method: "POST", signal, redirect: "error" },
+      method: "POST",
+      signal,
+      redirect: "error",
       headers: { "content-type": "application/json", ...(bearer && { authorization: `Bearer ${bearer}` }) },
       body: JSON.stringify({ ...body, pool: pool.metadata.name, name: machine.name }),
       ...(caBundle && { tls: { ca: atob(caBundle) } }),

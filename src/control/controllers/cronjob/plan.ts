@@ -35,7 +35,10 @@ export function planCronJob(facts: CronJobFacts): CronJobPlan {
   const events: CronJobPlan["events"][number][] = finishedEvents(facts);
   const surplus = surplusJobs(facts);
   const plan = (more: Partial<CronJobPlan> = {}): CronJobPlan => ({
-    ...{ create: undefined, remove: surplus, status: planStatus(facts, running), events },
+    create: undefined,
+    remove: surplus,
+    status: planStatus(facts, running),
+    events,
     ...more,
   });
   if (!spec || cronJob.metadata.deletionTimestamp || spec.suspend) return plan();
@@ -132,7 +135,8 @@ function surplusJobs({ cronJob, jobs }: CronJobFacts): readonly Job[] {
 }
 
 function byStart(a: Job, b: Job): number {
-  const [left, right] = [a.status?.startTime ?? "", b.status?.startTime ?? ""];
+  const left = a.status?.startTime ?? "";
+  const right = b.status?.startTime ?? "";
   return left === right ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : left < right ? -1 : 1;
 }
 

@@ -34,7 +34,12 @@ export const daemonSetController = defineController({
     const podControl = createPodControl({ client, recorder, pods });
     const selectorOf = ({ spec }: DaemonSet) => spec?.selector;
     const ownedPods = createOwnedPods({
-      ...{ client, resource: daemonSetResource, owners: daemonSets, pods, podControl, selectorOf },
+      client,
+      resource: daemonSetResource,
+      owners: daemonSets,
+      pods,
+      podControl,
+      selectorOf,
     });
     const history = createRevisionHistory({ client, informers, resource: daemonSetResource });
     const failures = new FailedPodBackOff(world.clock);

@@ -127,11 +127,9 @@ test("a pod has an affinity for its node, and the tolerations of daemons", () =>
 
 describe("a node matches", () => {
   const taint = (effect: "NoSchedule" | "NoExecute", key = "own") => ({ taints: [{ key, effect }] });
-  const [yes, no, stay] = [
-    { shouldRun: true, mayStay: true },
-    { shouldRun: false, mayStay: false },
-    { shouldRun: false, mayStay: true },
-  ];
+  const yes = { shouldRun: true, mayStay: true };
+  const no = { shouldRun: false, mayStay: false };
+  const stay = { shouldRun: false, mayStay: true };
   const selecting = daemonSet({ template: { ...template, spec: { ...template.spec, nodeSelector: { disk: "ssd" } } } });
 
   test.each([

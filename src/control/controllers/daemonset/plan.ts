@@ -189,7 +189,8 @@ function isAvailable(facts: DaemonSetFacts, pod: Pod): boolean {
 }
 
 function byAge({ metadata: a }: Pod, { metadata: b }: Pod): number {
-  const [left, right] = [a.creationTimestamp ?? "", b.creationTimestamp ?? ""];
+  const left = a.creationTimestamp ?? "";
+  const right = b.creationTimestamp ?? "";
   if (left !== right) return left < right ? -1 : 1;
   return a.name! < b.name! ? -1 : 1;
 }

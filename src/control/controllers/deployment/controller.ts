@@ -56,7 +56,9 @@ export const deploymentController = defineController({
         ...replicaSets.byIndex(orphansByNamespace, namespace!),
       ]);
       const changed = await applyClaim({
-        ...{ client, claim, owner: deployment },
+        client,
+        claim,
+        owner: deployment,
         ownerResource: deploymentResource,
         childResource: replicaSetResource,
       });

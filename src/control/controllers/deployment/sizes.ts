@@ -22,7 +22,8 @@ export const totalReplicas = (of: readonly ReplicaSet[]): number => sum(of.map(r
 export const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
 export function compareAge(a: ReplicaSet, b: ReplicaSet): number {
-  const [left, right] = [a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? ""];
+  const left = a.metadata.creationTimestamp ?? "";
+  const right = b.metadata.creationTimestamp ?? "";
   if (left !== right) return left < right ? -1 : 1;
   return a.metadata.name! < b.metadata.name! ? -1 : 1;
 }

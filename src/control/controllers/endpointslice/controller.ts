@@ -63,7 +63,8 @@ export const endpointSliceController = defineController({
     });
 
     function reportHints(service: Service, problem: string | undefined): void {
-      const [key, message] = [keyOf(service), problem ?? "Topology Aware Hints has been enabled"];
+      const key = keyOf(service);
+      const message = problem ?? "Topology Aware Hints has been enabled";
       if (!wantsTopologyHints(service)) return void hintsMessages.delete(key);
       if (hintsMessages.get(key) === message) return;
       hintsMessages.set(key, message);

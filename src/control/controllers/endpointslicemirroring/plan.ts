@@ -32,7 +32,8 @@ export function planMirror(endpoints: Endpoints, present: readonly EndpointSlice
   return distribute(groups, present, {
     // Endpoints without addresses do not tell their family.
     families: groups.size === 0 ? ["IPv4"] : [],
-    ...{ name, namespace },
+    name,
+    namespace,
     labels: { ...labels, [serviceNameLabel]: name, [managedByLabel]: mirroredBy },
     ownerReferences: [newControllerRef(endpoints, { apiVersion: "v1", kind: "Endpoints" })],
   });
@@ -48,7 +49,9 @@ function groupsOf({ subsets = [] }: Endpoints): Map<string, Group> {
     for (const { address, ready } of all.slice(0, addressesMax)) {
       const addressType = familyOf(address.ip);
       const own = ports.map(({ name = "", protocol = "TCP", port, appProtocol }) => ({
-        ...{ name, protocol, port },
+        name,
+        protocol,
+        port,
         ...(appProtocol ? { appProtocol } : {}),
       }));
       const key = groupKey(addressType, own);

@@ -49,7 +49,8 @@ export function stabilize(recommended: number, { spec, history, replicas, atMs }
 export function limit(wanted: number, step: Step): { readonly replicas: number; readonly by?: Limit } {
   const { minReplicas = 1, maxReplicas } = step.spec;
   const { up, down } = rulesOf(step.spec);
-  const [highest, lowest] = [step.replicas + largestChange(up, 1, step), step.replicas - largestChange(down, -1, step)];
+  const highest = step.replicas + largestChange(up, 1, step);
+  const lowest = step.replicas - largestChange(down, -1, step);
   if (wanted > highest && highest < maxReplicas) return { replicas: highest, by: "ScaleUpLimit" };
   if (wanted > maxReplicas) return { replicas: maxReplicas, by: "TooManyReplicas" };
   if (wanted < lowest && lowest > minReplicas) return { replicas: lowest, by: "ScaleDownLimit" };

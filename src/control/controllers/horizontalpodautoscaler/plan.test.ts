@@ -40,7 +40,10 @@ const usage = (uses: readonly Use[]): Reading => ({
 });
 
 const specOf = (more: Partial<HorizontalPodAutoscalerSpec>): HorizontalPodAutoscalerSpec => ({
-  ...{ scaleTargetRef: { kind: "Deployment", name: "web" }, minReplicas: 1, maxReplicas: 100, metrics: [cpu] },
+  scaleTargetRef: { kind: "Deployment", name: "web" },
+  minReplicas: 1,
+  maxReplicas: 100,
+  metrics: [cpu],
   ...more,
 });
 
@@ -65,7 +68,8 @@ test.each<readonly [string, readonly Use[], number]>([
 
 test("the status has the values and the reasons", () => {
   expect(plan([100, 100], { maxReplicas: 3 })).toMatchObject({
-    ...{ replicas: 3, reason: "cpu resource utilization (percentage of request) above target" },
+    replicas: 3,
+    reason: "cpu resource utilization (percentage of request) above target",
     metrics: [
       { type: "Resource", resource: { name: "cpu", current: { averageUtilization: 100, averageValue: "100m" } } },
     ],
@@ -127,7 +131,8 @@ describe("over time", () => {
     behavior?: HorizontalPodAutoscalerSpec["behavior"],
   ): number[] {
     const spec = specOf({ metrics: [queue], ...(behavior && { behavior }) });
-    let [replicas, history] = [from, { ...noHistory, recommendations: [{ atMs: 0, replicas: from }] } as History];
+    let replicas = from;
+    let history = { ...noHistory, recommendations: [{ atMs: 0, replicas: from }] } as History;
     return wishes.map((wish, at) => {
       const step = { spec, history, replicas, atMs: at * 15_000 };
       const readings: Reading[] = [{ type: "total", milli: wish * 10_000 }];

@@ -82,7 +82,10 @@ export function planAutoscaler(facts: AutoscalerFacts): AutoscalerPlan {
   const limited = limit(stable, step);
   const found = `the HPA was able to successfully calculate a replica count from ${nameOf(spec)}`;
   return {
-    ...{ replicas: limited.replicas, recommended, metrics, warnings },
+    replicas: limited.replicas,
+    recommended,
+    metrics,
+    warnings,
     reason: limited.replicas > replicas ? `${nameOf(spec)} above target` : "All metrics below target",
     conditions: [
       ["AbleToScale", true, ...stabilization(recommended, stable)],
@@ -131,12 +134,16 @@ function metricStatus({ type, ...sources }: MetricSpec, result: Proposal | Failu
 }
 
 export const ableToGetScale: Finding = [
-  ...(["AbleToScale", true, "SucceededGetScale"] as const),
+  "AbleToScale",
+  true,
+  "SucceededGetScale",
   "the HPA controller was able to get the target's current scale",
 ];
 
 export const rescaledTo = (replicas: number): Finding => [
-  ...(["AbleToScale", true, "SucceededRescale"] as const),
+  "AbleToScale",
+  true,
+  "SucceededRescale",
   `the HPA controller was able to update the target scale to ${replicas}`,
 ];
 

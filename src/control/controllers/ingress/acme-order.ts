@@ -81,6 +81,7 @@ export async function untilAnswered(
     if (clock.monotonicMs() >= endMs) break;
     await sleep(clock, askAgainMs);
   }
-  const [{ type, host }, names] = [question, silent.map(({ name }) => name)];
+  const { type, host } = question;
+  const names = silent.map(({ name }) => name);
   log.warn("some nodes do not answer an ACME challenge; the order goes on", { type, host, nodes: names });
 }

@@ -166,7 +166,9 @@ class Certificates {
   /** A failure, such as a full quota, concerns this certificate only. */
   async #issue(certificate: RouteCertificate, { issuer, signer, remark, sign }: Signing): Promise<void> {
     const { client, recorder, world } = this.#context;
-    const [owner, key, names] = [this.#ownerOf(certificate), secretKey(certificate), certificate.hosts.join(", ")];
+    const owner = this.#ownerOf(certificate);
+    const key = secretKey(certificate);
+    const names = certificate.hosts.join(", ");
     const failures = this.#failures[issuer];
     if (owner === undefined) return;
     try {
@@ -192,7 +194,8 @@ class Certificates {
     const { client, recorder } = this.#context;
     const { namespace, secret: name, hosts, isImplicit } = certificate;
     const key = secretKey(certificate);
-    const [metadata, owner] = [this.#secrets.get(key)?.metadata, this.#ownerOf(certificate)];
+    const metadata = this.#secrets.get(key)?.metadata;
+    const owner = this.#ownerOf(certificate);
     if (metadata === undefined || owner === undefined || isImplicit) return;
     if (metadata.annotations?.[annotations.issuer] || this.#checked.get(key) === metadata.resourceVersion) return;
     const found = await ifFound(client.get(resourceReferences.secrets, { namespace, name }));

@@ -12,10 +12,18 @@ import {
 
 const nowMs = Date.parse("2026-06-01T00:00:00Z");
 const named = (...hosts: string[]): RouteCertificate => ({
-  ...{ owner: "Ingress n/web", namespace: "n", secret: "own", hosts, isImplicit: false },
+  owner: "Ingress n/web",
+  namespace: "n",
+  secret: "own",
+  hosts,
+  isImplicit: false,
 });
 const implicit = (host: string): RouteCertificate => ({
-  ...{ owner: "Ingress n/web", namespace: "n", secret: `${host}-kubun-tls`, hosts: [host], isImplicit: true },
+  owner: "Ingress n/web",
+  namespace: "n",
+  secret: `${host}-kubun-tls`,
+  hosts: [host],
+  isImplicit: true,
 });
 const madeBy = (issuer: string, notAfter: string, ...hosts: string[]): ObjectMeta => ({
   annotations: { [annotations.issuer]: issuer, [annotations.notAfter]: notAfter, [annotations.hosts]: hosts.join() },

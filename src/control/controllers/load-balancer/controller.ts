@@ -52,8 +52,11 @@ export const loadBalancerController: ControllerDescriptor = {
       const balanced = groups.get("balance") ?? [];
       const balances = settings
         ? planBalances({
-            ...{ services: balanced, nodes: [...nodes.list()], nodesWithEndpoints },
-            ...{ reserved: settings, pools: usable },
+            services: balanced,
+            nodes: [...nodes.list()],
+            nodesWithEndpoints,
+            reserved: settings,
+            pools: usable,
           })
         : new Map<string, never>();
       const nowMs = world.clock.now();

@@ -96,12 +96,10 @@ describe("addresses", () => {
 });
 
 test("ports that others have are named, and the status says which ones are open", () => {
-  const [old, young, ssh, range] = [
-    balancer("a", [80]),
-    balancer("bb", [80, 81]),
-    balancer("ccc", [22]),
-    balancer("dddd", [30080]),
-  ];
+  const old = balancer("a", [80]);
+  const young = balancer("bb", [80, 81]);
+  const ssh = balancer("ccc", [22]);
+  const range = balancer("dddd", [30080]);
   const [first, ...others] = balance([old, young, ssh, range]);
   expect(first!.ingress[0]!.ports).toEqual([{ port: 80, protocol: "TCP" }]);
   expect(others).toEqual([

@@ -83,7 +83,9 @@ test.each([
   const words = (text: string, by: string) => text.split(by).filter((word) => word !== "");
   const chosen = chooseAnnouncers(
     claims.map(([present, candidates], index) => ({
-      ...{ service: String(index), present: words(present, ","), candidates: new Set(words(candidates, " ")) },
+      service: String(index),
+      present: words(present, ","),
+      candidates: new Set(words(candidates, " ")),
     })),
   );
   expect([...chosen.values()].map((nodes) => nodes.join())).toEqual([...expected]);

@@ -143,7 +143,8 @@ const overlaps = (a: AddressRange, b: AddressRange): boolean =>
   a.family === b.family && a.first <= b.last && b.first <= a.last;
 
 function byAge(a: AddressPool, b: AddressPool): number {
-  const [first, second] = [a.metadata, b.metadata];
+  const first = a.metadata;
+  const second = b.metadata;
   return compare(first.creationTimestamp ?? "", second.creationTimestamp ?? "") || compare(first.name!, second.name!);
 }
 

@@ -45,7 +45,9 @@ export interface DisruptionFacts {
  * off. If no node is ready, pods have no other place. Nodes that were given up long ago do not count.
  */
 export function isDisrupted({ nodes, isSuspect, isAnswering, nowMs }: DisruptionFacts): boolean {
-  let [count, silent, ready] = [0, 0, 0];
+  let count = 0;
+  let silent = 0;
+  let ready = 0;
   for (const node of nodes) {
     const name = node.metadata.name!;
     const status = findCondition(node.status?.conditions, "Ready")?.status;

@@ -102,7 +102,8 @@ describe("no node may be given up", () => {
     nodeWith(name, "Unknown", [
       { key: "node.kubernetes.io/unreachable", effect: "NoExecute", timeAdded: formatTime(nowMs - secondsAgo * 1000) },
     ]);
-  const [ready, silent] = [(name: string) => nodeWith(name, "True"), (name: string) => nodeWith(name, "Unknown")];
+  const ready = (name: string) => nodeWith(name, "True");
+  const silent = (name: string) => nodeWith(name, "Unknown");
   const among = (nodes: readonly Node[], { suspects = "", answering = "" } = {}) =>
     isDisrupted({
       nodes,

@@ -19,7 +19,11 @@ const replicaSet = (replicas: number, changes: Partial<ReplicaSet> = {}): Replic
 });
 
 const factsOf = (of: ReplicaSet, owned: readonly Pod[], nowMs = startMs) => ({
-  ...{ replicaSet: of, counts: countPods(of, owned, nowMs), owned, related: () => owned, nowMs },
+  replicaSet: of,
+  counts: countPods(of, owned, nowMs),
+  owned,
+  related: () => owned,
+  nowMs,
 });
 
 const planFor = (of: ReplicaSet, owned: readonly Pod[]) => {

@@ -38,7 +38,10 @@ export const rolloutGuard = defineController({
       observations.set(key, { step, beginMs, availableMs });
       const services = guarded.servicesOf(deployment);
       return judge({
-        ...{ deployment, trial, inStep: traffic.sum(services, beginMs), recent: traffic.sum(services) },
+        deployment,
+        trial,
+        inStep: traffic.sum(services, beginMs),
+        recent: traffic.sum(services),
         availableForMs: availableMs === undefined ? undefined : nowMs - availableMs,
       });
     }

@@ -82,7 +82,8 @@ export const serviceTrafficController = defineController({
         watch(pods, keysForPod),
       ],
       async reconcile(service, key) {
-        const [spec, known] = [specFor(key), present.get(key)];
+        const spec = specFor(key);
+        const known = present.get(key);
         const { name = "", namespace } = service.metadata;
         if (spec === undefined) return void (known && (await deleteObject(client, serviceTraffic, known)));
         if (known === undefined) {

@@ -27,7 +27,8 @@ export const serviceCidrController = defineController({
       ...(isReady
         ? ({ status: "True", reason: "Ready", message: "Kubernetes Service CIDR is ready" } as const)
         : ({
-            ...{ status: "False", reason: "Terminating" },
+            status: "False",
+            reason: "Terminating",
             message:
               "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR",
           } as const)),

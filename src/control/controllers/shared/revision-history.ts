@@ -63,7 +63,9 @@ export function createRevisionHistory<T extends Workload>(of: {
       ...revisions.byIndex(orphansByNamespace, namespace!),
     ]);
     const changed = await applyClaim<T, ControllerRevision>({
-      ...{ client, owner, claim },
+      client,
+      owner,
+      claim,
       ownerResource: resource,
       childResource: controllerRevisions,
     });

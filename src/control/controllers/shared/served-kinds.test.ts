@@ -20,7 +20,8 @@ const kindsAfter = (...rounds: { served: readonly DiscoveredResource[]; stale?: 
   return [...known.values()].map(({ group, version, plural }) => `${plural}.${version}.${group}`);
 };
 
-const [v1, v2] = [kind("a", "v1"), kind("a", "v2")];
+const v1 = kind("a", "v1");
+const v2 = kind("a", "v2");
 
 test("each kind is there once, in its preferred version", () => {
   expect(kindsAfter({ served: [v2, v1, kind("b", "v1"), kind("a", "v1", "others")] })).toEqual([

@@ -42,7 +42,11 @@ export const statefulSetController = defineController({
     const pods = indexPods(informers.informer(podResource));
     const podControl = createPodControl({ client, recorder, pods, eventText });
     const ownedPods = createOwnedPods({
-      ...{ client, resource: statefulSetResource, owners: statefulSets, pods, podControl },
+      client,
+      resource: statefulSetResource,
+      owners: statefulSets,
+      pods,
+      podControl,
       selectorOf: ({ spec }) => spec?.selector,
       accepts: (statefulSet, pod) => ordinalOf(statefulSet, pod) !== undefined,
     });

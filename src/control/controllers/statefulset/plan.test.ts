@@ -159,8 +159,13 @@ describe("status", () => {
 
   test("counts both revisions while it rolls out", () => {
     expect(statusOf("oNx")).toMatchObject({
-      ...{ replicas: 3, readyReplicas: 1, currentReplicas: 1, updatedReplicas: 1, observedGeneration: 3 },
-      ...{ currentRevision: "db-old", updateRevision: "db-new" },
+      replicas: 3,
+      readyReplicas: 1,
+      currentReplicas: 1,
+      updatedReplicas: 1,
+      observedGeneration: 3,
+      currentRevision: "db-old",
+      updateRevision: "db-new",
     });
   });
 

@@ -86,7 +86,9 @@ function informersOf(informers: InformerSet) {
   attachments.addIndex(byNode, ({ spec }) => [spec.nodeName]);
   pods.addIndex(byClaim, claimKeysOf);
   return {
-    ...{ volumes, attachments, pods },
+    volumes,
+    attachments,
+    pods,
     claims: informers.informer(resourceReferences.persistentVolumeClaims),
     drivers: informers.informer(resourceReferences.csiDrivers),
     nodes: informers.informer(nodeResource),

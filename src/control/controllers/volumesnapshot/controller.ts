@@ -76,7 +76,9 @@ export const snapshotController = withSnapshots(
 /** Keeps a content as long as its snapshot exists, and then tells the snapshotter that it may go. */
 export const snapshotContentController = withSnapshots(
   defineController({
-    ...{ name: "snapshot-content-controller", identity, permissions },
+    name: "snapshot-content-controller",
+    identity,
+    permissions,
     for: contentResource,
     concurrency: 2,
     setUp: ({ client, informers }) => ({
@@ -96,7 +98,9 @@ export const snapshotContentController = withSnapshots(
 /** Lets a claim go when all its snapshots are taken. */
 export const snapshotSourceController = withSnapshots(
   defineController({
-    ...{ name: "snapshot-source-controller", identity, permissions },
+    name: "snapshot-source-controller",
+    identity,
+    permissions,
     for: claimResource,
     filter: ({ metadata }) => metadata.finalizers?.includes(finalizers.claim) ?? false,
     concurrency: 2,

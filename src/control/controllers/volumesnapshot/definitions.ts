@@ -46,7 +46,8 @@ export const snapshotDefinitionsController = withSnapshots({
       try {
         await createIfAbsent(client, snapshotResources.classes, {
           metadata: { name: "local", annotations: { [defaultClassAnnotation]: "true" } },
-          ...{ driver: localVolumeDriver, deletionPolicy: "Delete" },
+          driver: localVolumeDriver,
+          deletionPolicy: "Delete",
         });
         return undefined;
       } catch (error) {

@@ -28,8 +28,13 @@ const pluginNames = plugins.map((each) => each.name);
 export function parseSchedulerConfiguration(document: unknown): SchedulerConfiguration {
   const problems = new Problems();
   const top = problems.fields(document, "", [
-    ...["apiVersion", "kind", "profiles", "percentageOfNodesToScore"],
-    ...["podInitialBackoffSeconds", "podMaxBackoffSeconds", "extenders"],
+    "apiVersion",
+    "kind",
+    "profiles",
+    "percentageOfNodesToScore",
+    "podInitialBackoffSeconds",
+    "podMaxBackoffSeconds",
+    "extenders",
   ]);
   if (top.kind !== "KubeSchedulerConfiguration" || top.apiVersion !== "kubescheduler.config.k8s.io/v1") {
     problems.add("kind", "expected KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1");
@@ -58,8 +63,16 @@ export function parseSchedulerConfiguration(document: unknown): SchedulerConfigu
 
 function parseExtender(problems: Problems, value: unknown, path: string): Extender {
   const fields = problems.fields(value, path, [
-    ...["urlPrefix", "filterVerb", "prioritizeVerb", "preemptVerb", "bindVerb", "weight", "httpTimeout"],
-    ...["nodeCacheCapable", "ignorable", "managedResources"],
+    "urlPrefix",
+    "filterVerb",
+    "prioritizeVerb",
+    "preemptVerb",
+    "bindVerb",
+    "weight",
+    "httpTimeout",
+    "nodeCacheCapable",
+    "ignorable",
+    "managedResources",
   ]);
   const text = (key: string) => problems.text(fields[key], `${path}.${key}`);
   const urlPrefix = text("urlPrefix") ?? "";

@@ -55,7 +55,8 @@ function amountOf({ value, requestPolicy: policy }: DeviceCapacity, asked: strin
     const min = parseQuantity(policy.validRange.min);
     if (compareQuantities(amount, min) < 0) return min;
     if (policy.validRange.step === undefined) return amount;
-    const [first, step] = [quantityValue(min), quantityValue(parseQuantity(policy.validRange.step))];
+    const first = quantityValue(min);
+    const step = quantityValue(parseQuantity(policy.validRange.step));
     const steps = (quantityValue(amount) - first + step - 1n) / step;
     return quantityFromValue(first + steps * step, "BinarySI");
   }

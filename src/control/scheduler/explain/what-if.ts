@@ -63,7 +63,9 @@ export class WhatIf {
 
   /** Puts the pod on this node if it fits there. Much faster than `place` while nodes come and go. */
   placeOn(pod: Pod, name: string): boolean {
-    const [info, node, found] = [this.#infoOf(pod), this.#cluster.node(name), this.#engineOf(pod)];
+    const info = this.#infoOf(pod);
+    const node = this.#cluster.node(name);
+    const found = this.#engineOf(pod);
     if (node === undefined || found === undefined || !found.engine.fits(info, node)) return false;
     const { snapshot } = found;
     if (activePlugins(snapshot).some(({ gate, refuseAll }) => gate?.(info) ?? refuseAll?.(info, snapshot)))

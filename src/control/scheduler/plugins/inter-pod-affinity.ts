@@ -70,7 +70,8 @@ function prepareScore({ template }: PodInfo, { cluster, namespaceLabels, profile
   return {
     of: (node) => sums.total(node),
     normalize(scores) {
-      const [least, most] = [Math.min(...scores), Math.max(...scores)];
+      const least = Math.min(...scores);
+      const most = Math.max(...scores);
       return scores.map((each) => (most === least ? 0 : Math.trunc(scoreMax * ((each - least) / (most - least)))));
     },
   };

@@ -79,7 +79,8 @@ function prepareScore({ template }: PodInfo, snapshot: Snapshot, feasible: reado
     },
     normalize(scores) {
       const known = scores.filter((each) => each >= 0);
-      const [least, most] = [Math.min(...known), Math.max(...known)];
+      const least = Math.min(...known);
+      const most = Math.max(...known);
       return scores.map((each) => {
         if (each < 0) return 0;
         return most === 0 ? scoreMax : Math.floor((scoreMax * (most + least - each)) / most);

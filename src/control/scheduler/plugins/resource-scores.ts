@@ -49,7 +49,8 @@ export function onShape(shape: readonly ShapePoint[], utilization: number): numb
   const score = (point: ShapePoint) => (point.score * hundred) / shapeScoreMax;
   const next = shape.findIndex((each) => utilization <= each.utilization);
   if (next <= 0) return shape.length === 0 ? 0 : score(shape.at(next)!);
-  const [from, to] = [shape[next - 1]!, shape[next]!];
+  const from = shape[next - 1]!;
+  const to = shape[next]!;
   const rise = ((score(to) - score(from)) * (utilization - from.utilization)) / (to.utilization - from.utilization);
   return score(from) + Math.trunc(rise);
 }

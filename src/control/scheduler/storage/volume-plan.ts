@@ -89,7 +89,8 @@ const ofFreeStorage = (unbound: readonly UnboundClaim[], node: Node): readonly n
 
 function percentage(claims: readonly PersistentVolumeClaim[], capacities: readonly (string | undefined)[]): number {
   const sum = (sizes: typeof capacities) => sizes.reduce((all, size) => all + parseQuantity(size ?? "0").nanos, 0n);
-  const [wanted, capacity] = [sum(claims.map(({ spec }) => spec?.resources?.requests?.storage)), sum(capacities)];
+  const wanted = sum(claims.map(({ spec }) => spec?.resources?.requests?.storage));
+  const capacity = sum(capacities);
   return wanted >= capacity ? 100 : Number((wanted * 100n) / capacity);
 }
 

@@ -140,7 +140,9 @@ test("an unbound claim gets a free volume, or one is provisioned", () => {
 test("provisioning follows the storage capacity that the driver publishes", () => {
   const room = (place: string, capacity: string, more: Partial<CSIStorageCapacity> = {}): CSIStorageCapacity => ({
     metadata: { name: place },
-    ...{ storageClassName: "late", capacity, nodeTopology: { matchLabels: { [zone]: `z-${place}` } } },
+    storageClassName: "late",
+    capacity,
+    nodeTopology: { matchLabels: { [zone]: `z-${place}` } },
     ...more,
   });
   const outcomeWith = (...capacities: readonly CSIStorageCapacity[]) =>
@@ -155,7 +157,9 @@ test("provisioning follows the storage capacity that the driver publishes", () =
 test("a pod goes where its new volumes leave the most room", () => {
   const room = (place: string, capacity: string): CSIStorageCapacity => ({
     metadata: { name: place },
-    ...{ storageClassName: "late", capacity, nodeTopology: { matchLabels: { [zone]: `z-${place}` } } },
+    storageClassName: "late",
+    capacity,
+    nodeTopology: { matchLabels: { [zone]: `z-${place}` } },
   });
   const sized = (place: string, storage: string) => volume(place, place, { capacity: { storage } });
   const wanted = using("p", claimed("data"));

@@ -70,7 +70,10 @@ function optionsOf({
         values: (_, all) => all.map(clockTime),
       },
       {
-        ...{ ...axis, size: 64, space: 32, grid: { stroke: styleToken("line"), width: 1 } },
+        ...axis,
+        size: 64,
+        space: 32,
+        grid: { stroke: styleToken("line"), width: 1 },
         ...(color === "memory" ? { incrs: powersOfTwo } : {}),
         values: (_, all) => all.map(format),
       },

@@ -42,7 +42,10 @@ export const namespaceColumn = (): Column<KubeObject> => ({
 });
 
 export const ageColumn = (): Column<KubeObject> => ({
-  ...{ title: t.age, width: 76, isDescending: true, value: ({ metadata }) => metadata.creationTimestamp },
+  title: t.age,
+  width: 76,
+  isDescending: true,
+  value: ({ metadata }) => metadata.creationTimestamp,
   cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
 });
 
@@ -72,7 +75,10 @@ export function PodTable({ list, rows = list.items, measurements, actionsOf, wit
       nameColumn(),
       ...(without === "namespace" ? [] : [namespaceColumn()]),
       {
-        ...{ title: t.status, width: 164, isEssential: true, value: (pod) => podState(pod).status },
+        title: t.status,
+        width: 164,
+        isEssential: true,
+        value: (pod) => podState(pod).status,
         cell: (pod) => <Status tone={podState(pod).tone}>{podState(pod).status}</Status>,
       },
       { title: t.ready, width: 72, value: (pod) => podState(pod).ready },
@@ -86,7 +92,10 @@ export function PodTable({ list, rows = list.items, measurements, actionsOf, wit
   return (
     <Table
       label={t.pods}
-      {...{ columns, rows, keyOf, actionsOf }}
+      columns={columns}
+      rows={rows}
+      keyOf={keyOf}
+      actionsOf={actionsOf}
       state={list}
       hrefOf={({ metadata }) => hrefOf(placeOf(known.pods, metadata))}
     />
@@ -136,7 +145,9 @@ export function EventTable({
   return (
     <Table
       label={t.events}
-      {...{ columns, rows, keyOf }}
+      columns={columns}
+      rows={rows}
+      keyOf={keyOf}
       state={list}
       sortBy={columns.length - 1}
       hrefOf={hrefOfEvent}

@@ -84,7 +84,9 @@ export function Table<T>({ label, columns, rows, keyOf, hrefOf, actionsOf, sortB
             {sorted.slice(first, end).map((row, at) => (
               <Row
                 key={keyOf(row)}
-                {...{ row, columns, actionsOf }}
+                row={row}
+                columns={columns}
+                actionsOf={actionsOf}
                 href={hrefOf?.(row)}
                 index={first + at}
                 isActive={first + at === active}

@@ -72,7 +72,14 @@ function Course({ title, color, points, note }: CourseProps) {
   );
   return (
     <Card title={title} aside={figure}>
-      <Chart {...{ description, timesMs, values, color, format }} onPoint={setPointed} />
+      <Chart
+        description={description}
+        timesMs={timesMs}
+        values={values}
+        color={color}
+        format={format}
+        onPoint={setPointed}
+      />
     </Card>
   );
 }

@@ -100,7 +100,8 @@ function describeFault(fault: Fault): string {
 
 /** The description of the field whose key is under the pointer. */
 async function help({ state }: EditorView, pos: number): Promise<Tooltip | null> {
-  const [text, word] = [state.doc.toString(), state.wordAt(pos)];
+  const text = state.doc.toString();
+  const word = state.wordAt(pos);
   const cursor = word && text[word.to] === ":" ? cursorAt(text.slice(0, word.to)) : undefined;
   const textContent = cursor && (await schemaOf(typeAt(text, pos))).at([...cursor.path, cursor.word])?.description;
   if (!word || !textContent) return null;

@@ -33,7 +33,10 @@ export function Editor(props: EditorProps) {
       { key: "Tab", run: acceptCompletion },
     ];
     return [
-      ...[foldGutter(), highlightActiveLine(), history(), EditorState.readOnly.of(!isWritable)],
+      foldGutter(),
+      highlightActiveLine(),
+      history(),
+      EditorState.readOnly.of(!isWritable),
       // Tab does not indent, so the keyboard can leave the editor. Ctrl+] does.
       keymap.of([...own, ...defaultKeymap, ...historyKeymap, ...searchKeymap, ...lintKeymap]),
       isWritable ? [assistance(), lintGutter()] : [],
@@ -51,7 +54,8 @@ export function Editor(props: EditorProps) {
 
 /** The cursor and the scroll position survive a change elsewhere. */
 function smallestChange(before: string, after: string) {
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   const shorter = Math.min(before.length, after.length);
   while (start < shorter && before[start] === after[start]) start += 1;
   while (end < shorter - start && before.at(-1 - end) === after.at(-1 - end)) end += 1;
@@ -73,7 +77,8 @@ export function Difference({ before, after }: { readonly before: string; readonl
 
 /** Makes a new view when `inputs` change. */
 function useView(doc: string, label: string, inputs: readonly unknown[], extensions: () => Extension) {
-  const [holder, view] = [useRef<HTMLDivElement>(null), useRef<EditorView | undefined>(undefined)];
+  const holder = useRef<HTMLDivElement>(null);
+  const view = useRef<EditorView | undefined>(undefined);
   useLayoutEffect(() => {
     const shared = [
       lineNumbers(),

@@ -43,7 +43,8 @@ export function Workbench({ text, isChanged, onChange, plan, children }: Workben
   useLayoutEffect(() => void (planned && bar.current!.querySelector<HTMLElement>(".primary")?.focus()), [planned]);
   const review = () => !isPast.value && run(async () => setPlanned(await plan(objectsIn(text))));
   const apply = () => run(() => planned!.apply().then(() => setPlanned(undefined)));
-  const [before, after] = [comparable(planned?.before ?? []), comparable(planned?.after ?? [])];
+  const before = comparable(planned?.before ?? []);
+  const after = comparable(planned?.after ?? []);
   return (
     <>
       <div class="actions" ref={bar} hidden={isPast.value}>

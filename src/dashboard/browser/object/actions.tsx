@@ -41,7 +41,7 @@ export function RowActions({ isPartial, ...props }: ViewProps & { readonly isPar
           ),
       )}
       {[...own, deletion(props)].map(({ icon, label, isDisabled, run }) => (
-        <Button look="quiet" {...{ icon, label, isDisabled }} onClick={() => attempt(run())} />
+        <Button look="quiet" icon={icon} label={label} isDisabled={isDisabled} onClick={() => attempt(run())} />
       ))}
     </>
   );

@@ -57,7 +57,8 @@ export class LogStreams {
         if (state !== readState) {
           const response = await request(url({ previous: isPrevious ? "true" : "" }), { signal });
           this.#arrived.push(reader.read(await response.text()), isRunning ? [] : reader.finish());
-          [readState, stream.error] = [state, undefined];
+          readState = state;
+          stream.error = undefined;
         }
         const decoder = new TextDecoder();
         const onMessage = (bytes: unknown) =>

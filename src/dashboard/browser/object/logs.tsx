@@ -97,7 +97,7 @@ function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
         {lines.length === 0 && <Empty>{filter === "" ? t.noLines : t.nothingFound}</Empty>}
         <div style={{ height: `${lines.length * lineHeight}px`, paddingTop: `${first * lineHeight}px` }}>
           {lines.slice(first, end).map((line) => (
-            <Line {...{ line, filter, hasContainers }} />
+            <Line line={line} filter={filter} hasContainers={hasContainers} />
           ))}
         </div>
       </div>

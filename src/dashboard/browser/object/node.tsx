@@ -26,7 +26,8 @@ export const nodeView: View<Node> = {
 const podsOn = (node: Node) => ({ namespace: "", fieldSelector: `spec.nodeName=${keyOf(node)}` });
 
 function actionsOf(props: ViewProps<Node>): readonly Action[] {
-  const [name, isCordoned] = [keyOf(props.object), props.object.spec?.unschedulable ?? false];
+  const name = keyOf(props.object);
+  const isCordoned = props.object.spec?.unschedulable ?? false;
   const toggle = () => change(props, specPatch({ unschedulable: !isCordoned })).then(() => t.changed(name));
   return [
     isCordoned ? { icon: "resume", label: t.uncordon, run: toggle } : { icon: "cordon", label: t.cordon, run: toggle },
@@ -40,7 +41,9 @@ async function askDrain(props: ViewProps<Node>): Promise<void> {
     drainPlan((await requestJson<KubeList<Pod>>(pathOf(known.pods, podsOn(props.object)))).items);
   const { evicted, lost } = await plan();
   ask({
-    ...{ title: t.drainQuestion(name), verb: t.drain, isDangerous: true },
+    title: t.drainQuestion(name),
+    verb: t.drain,
+    isDangerous: true,
     text: [
       <p>{t.drainText(evicted.length)}</p>,
       lost.length > 0 && (
@@ -81,11 +84,9 @@ async function evict(pod: Pod): Promise<readonly string[]> {
 function Summary({ object: node }: ViewProps<Node>) {
   const pods = useObjects(known.pods, podsOn(node));
   const running = useMemo(() => pods.items.filter((pod) => !hasEnded(pod)), [pods]);
-  const [requested, all, podsMax] = [
-    sumOf(running.map(requestsOf)),
-    allocatableOf(node),
-    Number(node.status?.allocatable?.["pods"]),
-  ];
+  const requested = sumOf(running.map(requestsOf));
+  const all = allocatableOf(node);
+  const podsMax = Number(node.status?.allocatable?.["pods"]);
   const { osImage, kernelVersion, architecture, kubeletVersion, containerRuntimeVersion } = node.status?.nodeInfo ?? {};
   return (
     <>

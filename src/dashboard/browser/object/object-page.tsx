@@ -59,7 +59,13 @@ export function ObjectPage({ resource, place }: { readonly resource: Resource; r
           </a>
         ))}
       </nav>
-      {tab === "history" ? <History {...{ resource, place }} /> : props ? <Tab tab={tab} {...props} /> : absence}
+      {tab === "history" ? (
+        <History resource={resource} place={place} />
+      ) : props ? (
+        <Tab tab={tab} {...props} />
+      ) : (
+        absence
+      )}
     </Page>
   );
 }

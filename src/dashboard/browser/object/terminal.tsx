@@ -74,7 +74,11 @@ function Shell({ pod, container }: { readonly pod: Pod; readonly container: stri
 function openTerminal(element: HTMLElement, ended: AbortSignal): Xterm {
   Xterm.strings.promptLabel = t.tabs.terminal;
   const terminal = new Xterm({
-    ...{ fontFamily: styleToken("mono"), fontSize: 13, lineHeight: 1.2, scrollback: 5_000, screenReaderMode: true },
+    fontFamily: styleToken("mono"),
+    fontSize: 13,
+    lineHeight: 1.2,
+    scrollback: 5_000,
+    screenReaderMode: true,
     theme: { background: styleToken("terminal"), foreground: styleToken("on-terminal") },
     minimumContrastRatio: 4.5,
   });

@@ -84,7 +84,8 @@ export function Deploy() {
 async function deploy(fields: Readonly<Record<string, string>>): Promise<void> {
   const application = applicationOf(fields);
   if ("fault" in application) throw new Error(t.formFaults[application.fault]);
-  const [own, manifests] = [fields["namespace"]!.trim(), manifestsOf(application)];
+  const own = fields["namespace"]!.trim();
+  const manifests = manifestsOf(application);
   // Nothing is created unless the server accepts everything.
   for (const isDryRun of [true, false]) {
     for (const manifest of manifests) await create(collectionPath(resourceFor(manifest)!, own), manifest, { isDryRun });

@@ -38,7 +38,8 @@ export function Kinds() {
     <Page title={t.allKinds} isFull beside={<Count shown={rows.length} all={all.length} />} actions={<Filter />}>
       <Table
         label={t.allKinds}
-        {...{ columns, rows }}
+        columns={columns}
+        rows={rows}
         keyOf={resourceName}
         hrefOf={(each) => hrefOf(listOf(each))}
         state={{ isComplete: discovered.value !== undefined }}
@@ -89,7 +90,9 @@ export function GenericList({ resource }: { readonly resource: Resource }) {
       <Table
         label={title}
         actionsOf={(row) => <RowActions resource={resource} object={row} isPartial />}
-        {...{ columns, rows, keyOf }}
+        columns={columns}
+        rows={rows}
+        keyOf={keyOf}
         state={list}
         hrefOf={({ metadata }) => hrefOf(placeOf(resource, metadata))}
       />
@@ -102,7 +105,9 @@ function serverColumns(definitions: ServerTable["columnDefinitions"]): readonly 
   return [...definitions.entries()]
     .filter(([, { name, priority }]) => priority === 0 && !/^(name|age|created at)$/i.test(name))
     .map(([index, { name }], position) => ({
-      ...{ title: name, width: 1.6, isEssential: position === 0 },
+      title: name,
+      width: 1.6,
+      isEssential: position === 0,
       value: ({ cells: { [index]: cell } }) =>
         typeof cell === "number" ? cell : cell === null || cell === "<none>" ? undefined : String(cell),
     }));

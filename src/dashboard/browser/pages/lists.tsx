@@ -29,7 +29,8 @@ export function Pods() {
   return (
     <Page title={t.pods} isFull beside={<Count shown={rows.length} all={list.items.length} />} actions={<Filter />}>
       <PodTable
-        {...{ list, rows }}
+        list={list}
+        rows={rows}
         measurements={useMeasurements("pods")}
         actionsOf={(pod) => <RowActions resource={known.pods} object={pod} />}
         without={namespace.value ? "namespace" : undefined}
@@ -54,7 +55,7 @@ export function Events() {
       beside={<Count shown={rows.length} all={list.items.length} />}
       actions={[toggle, <Filter />]}
     >
-      <EventTable {...{ list, rows }} />
+      <EventTable list={list} rows={rows} />
     </Page>
   );
 }
@@ -69,7 +70,10 @@ export function Nodes() {
     (): readonly Column<Node>[] => [
       { ...nameColumn(), width: 2 },
       {
-        ...{ title: t.status, width: 130, isEssential: true, value: (node) => nodeState(node).state },
+        title: t.status,
+        width: 130,
+        isEssential: true,
+        value: (node) => nodeState(node).state,
         cell: (node) => <Status tone={nodeState(node).tone}>{t.nodeStates[nodeState(node).state]}</Status>,
       },
       usageColumn("cores", measurements),
@@ -85,7 +89,9 @@ export function Nodes() {
       <Table
         label={t.nodes}
         actionsOf={(node) => <RowActions resource={known.nodes} object={node} />}
-        {...{ columns, rows, keyOf }}
+        columns={columns}
+        rows={rows}
+        keyOf={keyOf}
         state={list}
         hrefOf={({ metadata }) => hrefOf(placeOf(known.nodes, metadata))}
       />

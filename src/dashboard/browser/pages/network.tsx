@@ -13,7 +13,9 @@ import { hrefOf, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 
 export function Network() {
-  const [pods, services, ingresses] = [useObjects(known.pods), useObjects(known.services), useObjects(known.ingresses)];
+  const pods = useObjects(known.pods);
+  const services = useObjects(known.services);
+  const ingresses = useObjects(known.ingresses);
   const { filter } = route.value;
   const matches = ({ namespace: own, name }: { namespace: string; name: string }, more = "") =>
     matcherOf(filter)(`${own}/${name} ${more}`);
@@ -41,7 +43,8 @@ const rowsMax = 100;
 /** As `.box` in pages.css, with the gap. */
 const rowHeight = 64;
 /** In percent of the picture. */
-const [boxWidth, columnStep] = [26, 37];
+const boxWidth = 26;
+const columnStep = 37;
 
 function Picture({ boxes: all }: { readonly boxes: readonly PlacedBox[] }) {
   const [pointed, setPointed] = useState<string | undefined>(undefined);
@@ -100,7 +103,8 @@ function Picture({ boxes: all }: { readonly boxes: readonly PlacedBox[] }) {
 }
 
 function curve(from: PlacedBox, to: PlacedBox): string {
-  const [startX, endX] = [from.column * columnStep + boxWidth, to.column * columnStep];
+  const startX = from.column * columnStep + boxWidth;
+  const endX = to.column * columnStep;
   const [startY, endY] = [from, to].map(({ row }) => row * rowHeight + 26);
   const middle = (startX + endX) / 2;
   return `M${startX} ${startY}C${middle} ${startY} ${middle} ${endY} ${endX} ${endY}`;
@@ -110,7 +114,8 @@ const groupsMax = 24;
 
 /** The first pod of each workload stands for all. */
 function Matrix({ groups: all }: { readonly groups: readonly PodGroup[] }) {
-  const [policies, namespaces] = [useObjects(known.networkPolicies), useObjects(known.namespaces)];
+  const policies = useObjects(known.networkPolicies);
+  const namespaces = useObjects(known.namespaces);
   const [chosen, setChosen] = useState<readonly [from: string, to: string] | undefined>(undefined);
   // Policies do not apply to pods in the network of their node.
   const governed = all.filter(({ pods }) => !pods[0]!.spec?.hostNetwork);

@@ -64,7 +64,10 @@ export function Workloads() {
       <Table
         label={t.workloads}
         actionsOf={({ resource, workload }) => <RowActions resource={resource} object={workload} />}
-        {...{ columns, rows, state, empty }}
+        columns={columns}
+        rows={rows}
+        state={state}
+        empty={empty}
         keyOf={({ metadata }) => metadata.uid!}
         hrefOf={({ resource, metadata }) => hrefOf(placeOf(resource, metadata))}
       />
@@ -73,7 +76,8 @@ export function Workloads() {
 }
 
 function rowOf(resource: Resource, workload: Workload): Row {
-  const [images, schedule] = [imagesOf(templateOf(workload)).join(", "), (workload as CronJob).spec?.schedule];
+  const images = imagesOf(templateOf(workload)).join(", ");
+  const schedule = (workload as CronJob).spec?.schedule;
   return {
     resource,
     workload,
@@ -90,11 +94,17 @@ function columnsOf(hasNamespace: boolean): readonly Column<Row>[] {
     ...(hasNamespace ? [namespaceColumn()] : []),
     { title: t.kind, width: 116, value: ({ resource }) => resource.kind },
     {
-      ...{ title: t.status, width: 136, isEssential: true, value: ({ state }) => t.workloadStates[state] },
+      title: t.status,
+      width: 136,
+      isEssential: true,
+      value: ({ state }) => t.workloadStates[state],
       cell: ({ tone, state }) => <Status tone={tone}>{t.workloadStates[state]}</Status>,
     },
     {
-      ...{ title: t.pods, width: 104, isDescending: true, value: ({ pods }) => pods?.[1] },
+      title: t.pods,
+      width: 104,
+      isDescending: true,
+      value: ({ pods }) => pods?.[1],
       cell: ({ pods, schedule }) => (pods ? pods.join(" / ") : <code>{schedule}</code>),
     },
     { title: t.image, width: 3, value: ({ images }) => images },

@@ -131,7 +131,10 @@ function useEntries(tab: TabName | undefined): readonly Entry[] {
       })),
       ...objects,
       ...namespaces.map(({ metadata: { name = "" } }): Entry => ({
-        ...{ title: name, icon: "kinds", note: t.namespace, keywords: "namespace" },
+        title: name,
+        icon: "kinds",
+        note: t.namespace,
+        keywords: "namespace",
         href: () => formatRoute({ ...route.value, place: { page: "overview" }, namespace: name, filter: "" }),
       })),
       ...kinds.map((each): Entry => ({

@@ -29,9 +29,13 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   if (token.peek() !== "") headers.set("authorization", `Bearer ${token.peek()}`);
   if (body !== undefined) headers.set("content-type", contentType);
   const response = await fetch(path, {
-    ...{ method, headers, body: JSON.stringify(body), signal: options.signal ?? null },
+    method,
+    headers,
+    body: JSON.stringify(body),
+    signal: options.signal ?? null,
     // Answers must not reach the disk, and a redirect must not take the token elsewhere.
-    ...{ cache: "no-store", redirect: "error" },
+    cache: "no-store",
+    redirect: "error",
   });
   followServerTime(response.headers.get("date"));
   if (method !== "GET") for (const text of warningsIn(response.headers.get("warning"))) tell(text, "busy");

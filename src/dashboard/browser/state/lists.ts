@@ -83,7 +83,8 @@ function sharedList(path: string, time: string): SharedList {
     lists.delete(key);
     noteInterruption(key, false);
   };
-  let [users, cancelEnd] = [0, clock.after(lingerMs, end)];
+  let users = 0;
+  let cancelEnd = clock.after(lingerMs, end);
   const use = () => {
     users += 1;
     cancelEnd();

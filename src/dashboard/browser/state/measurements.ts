@@ -54,7 +54,8 @@ export function useUsage({ nodes, pods }: Subject, measurements: Measurements): 
   const own = useRef<readonly Point[]>([]);
   return useMemo(() => {
     const present = (pods ?? nodes).flatMap((key) => measurements.get(key) ?? []);
-    const [{ cores, bytes }, timeMs] = [sumOf(present), present.reduce((last, each) => Math.max(last, each.timeMs), 0)];
+    const { cores, bytes } = sumOf(present);
+    const timeMs = present.reduce((last, each) => Math.max(last, each.timeMs), 0);
     if (timeMs > (own.current.at(-1)?.[0] ?? 0))
       own.current = [...own.current.slice(-ownPointsMax), [timeMs, cores, bytes]];
     const series = (histories ?? []).flatMap((each) =>

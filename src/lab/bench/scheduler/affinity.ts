@@ -29,7 +29,8 @@ const teamLabels = { team: "devops" };
 const ofTeam: Among = { namespaceSelector: { matchLabels: teamLabels } };
 
 const pods = (color: string, topologyKey: string, among: Among): PodAffinityTerm => ({
-  ...{ labelSelector: { matchLabels: { color } }, topologyKey },
+  labelSelector: { matchLabels: { color } },
+  topologyKey,
   ...among,
 });
 const some = (podAffinityTerm: PodAffinityTerm) => [{ weight: 1, podAffinityTerm }];

@@ -72,7 +72,10 @@ export async function runScheduler(options: SchedulerRunOptions): Promise<Schedu
     const perSecond = perInterval(boundMs, startMs);
     const isUpstreams = Object.entries(workload.size).every(([key, value]) => size[key as keyof Size] === value);
     return {
-      ...{ workload: workload.name, ...size, members, batches },
+      workload: workload.name,
+      ...size,
+      members,
+      batches,
       podsPerSecond: round(size.pods / ((endMs - startMs) / 1_000)),
       podsPerSecondP10: quantile(perSecond, 0.1),
       podsPerSecondP50: quantile(perSecond, 0.5),
@@ -168,7 +171,9 @@ class Run {
     const isBound = new Uint8Array(count);
     const done = Promise.withResolvers<void>();
     const informer = createInformer({
-      ...{ client: this.#client, world: this.#options.world, resource: pods },
+      client: this.#client,
+      world: this.#options.world,
+      resource: pods,
       ...(group.namespaces === undefined ? { namespace: group.namespace } : {}),
       fieldSelector: "spec.nodeName!=",
     });
@@ -256,8 +261,12 @@ class Run {
       client.list(resourceClaims),
     ]);
     return findViolations({
-      ...{ nodes: allNodes.items, pods: allPods, namespaces: allNamespaces.items },
-      ...{ claims: claims.items, volumes: volumes.items, csiNodes: limits.items },
+      nodes: allNodes.items,
+      pods: allPods,
+      namespaces: allNamespaces.items,
+      claims: claims.items,
+      volumes: volumes.items,
+      csiNodes: limits.items,
       deviceClaims: deviceClaims.items,
     });
   }

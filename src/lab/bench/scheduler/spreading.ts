@@ -26,8 +26,11 @@ const overZones = (whenUnsatisfiable: TopologySpreadConstraint["whenUnsatisfiabl
 const overNodes = spread(
   { foo: "bar" },
   {
-    ...{ maxSkew: 1, topologyKey: hostKey, whenUnsatisfiable: "DoNotSchedule" },
-    ...{ nodeAffinityPolicy: "Honor", nodeTaintsPolicy: "Honor" },
+    maxSkew: 1,
+    topologyKey: hostKey,
+    whenUnsatisfiable: "DoNotSchedule",
+    nodeAffinityPolicy: "Honor",
+    nodeTaintsPolicy: "Honor",
   },
 );
 

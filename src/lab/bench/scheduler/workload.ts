@@ -111,11 +111,15 @@ export const setUp = "sched-0";
 export const test = "sched-1";
 
 export const before = (template: PodTemplate, more: Partial<Group> = {}): Group => ({
-  ...{ name: "before", template, namespace: setUp },
+  name: "before",
+  template,
+  namespace: setUp,
   ...more,
 });
 export const measured = (template: PodTemplate, more: Partial<Group> = {}): Group => ({
-  ...{ name: "measured", template, namespace: test },
+  name: "measured",
+  template,
+  namespace: test,
   ...more,
 });
 export const sameInBoth = (template: PodTemplate, more: Partial<Group> = {}) => ({

@@ -12,11 +12,9 @@ import type { Delivery } from "./watches.ts";
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /** `a=1` at 2, `a=2` at 3, `b=3` at 4, no `a` at 5. */
-const [a1, a2, b3] = [
-  { key: "a", value: bytes("1"), createRevision: 2, modRevision: 2, version: 1, lease: 0 },
-  { key: "a", value: bytes("2"), createRevision: 2, modRevision: 3, version: 2, lease: 0 },
-  { key: "b", value: bytes("3"), createRevision: 4, modRevision: 4, version: 1, lease: 0 },
-] as const satisfies readonly KeyValue[];
+const a1: KeyValue = { key: "a", value: bytes("1"), createRevision: 2, modRevision: 2, version: 1, lease: 0 };
+const a2: KeyValue = { key: "a", value: bytes("2"), createRevision: 2, modRevision: 3, version: 2, lease: 0 };
+const b3: KeyValue = { key: "b", value: bytes("3"), createRevision: 4, modRevision: 4, version: 1, lease: 0 };
 const gone: KeyValue = { key: "a", value: bytes(""), createRevision: 0, modRevision: 5, version: 0, lease: 0 };
 const events: readonly StorageEvent[] = [
   { type: "put", kv: a1 },
@@ -40,7 +38,12 @@ const done = (revision: number): Answer => ({
   response: { succeeded: true, responses: [{ type: "put" }], revision },
 });
 const operation = (asked: Asked, [invokedMs, returnedMs]: readonly [number, number], answer: Answer): Operation => ({
-  ...{ client: "c", member: 1, asked, invokedMs, returnedMs, answer },
+  client: "c",
+  member: 1,
+  asked,
+  invokedMs,
+  returnedMs,
+  answer,
 });
 const get = (key: string, revision: number, ...kvs: readonly KeyValue[]): readonly [Asked, Answer] => [
   { type: "range", request: { key } },

@@ -90,7 +90,8 @@ export class StoreModel {
       case "put": {
         const prevKv = this.get(op.key, before);
         const { key, value, lease = 0 } = op;
-        const [createRevision, version] = [prevKv?.createRevision ?? after, (prevKv?.version ?? 0) + 1];
+        const createRevision = prevKv?.createRevision ?? after;
+        const version = (prevKv?.version ?? 0) + 1;
         const kv = { key, value, createRevision, modRevision: after, version, lease };
         events.push(prevKv === undefined ? { type: "put", kv } : { type: "put", kv, prevKv });
         return op.prevKv && prevKv !== undefined ? { type: "put", prevKv } : { type: "put" };

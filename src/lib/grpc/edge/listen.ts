@@ -139,8 +139,13 @@ export function listenGrpc(options: GrpcServerOptions): GrpcServer {
 }
 
 const tlsOptions = ({ key, cert, clientCa }: NonNullable<GrpcServerOptions["tls"]>) => ({
-  ...{ key, cert, ca: clientCa, requestCert: true, rejectUnauthorized: false },
-  ...{ ciphers: tlsCiphers, ALPNProtocols: alpnHttp2 },
+  key,
+  cert,
+  ca: clientCa,
+  requestCert: true,
+  rejectUnauthorized: false,
+  ciphers: tlsCiphers,
+  ALPNProtocols: alpnHttp2,
 });
 
 function newClient(socket: Socket<Client>, options: GrpcServerOptions): Client {

@@ -108,7 +108,10 @@ class Link implements LimitedConnection {
     const state = isStalled ? "stalled" : isHead ? "head" : connection.isIdle ? "idle" : "busy";
     // A connection with short requests is idle at each check.
     const hasWorked = state === "idle" && pump?.writtenBytes !== this.#writtenBytes;
-    if (state !== this.#state || hasWorked) [this.#state, this.#stateSinceMs] = [state, nowMs];
+    if (state !== this.#state || hasWorked) {
+      this.#state = state;
+      this.#stateSinceMs = nowMs;
+    }
     this.#writtenBytes = pump?.writtenBytes ?? 0;
     if (state === "busy" || nowMs - this.#stateSinceMs < patience[`${state}Ms`]) return;
     if (state === "idle") this.shutDown();
@@ -141,7 +144,9 @@ export function listenHttp(options: HttpServerOptions): HttpServer {
   };
 
   const listener: TCPSocketListener<Link> = Bun.listen<Link>({
-    ...{ hostname, port, allowHalfOpen: true },
+    hostname,
+    port,
+    allowHalfOpen: true,
     ...(tls && { tls: { key: tls.key, cert: tls.cert, ciphers: tlsCiphers, ALPNProtocols: protocols } }),
     socket: {
       open(socket) {

@@ -75,9 +75,15 @@ export class Http1ClientConnection implements ClientConnection {
 
   request(head: RequestHead, events: ResponseEvents): BodyWriter {
     const exchange: Exchange = {
-      ...{ method: head.method, events, request: formatRequest(this.#out, head), hasSent: !head.hasBody },
+      method: head.method,
+      events,
+      request: formatRequest(this.#out, head),
+      hasSent: !head.hasBody,
       wantsUpgrade: head.upgrade !== undefined,
-      ...{ body: undefined, isKept: true, isTunnel: false, wasFull: false },
+      body: undefined,
+      isKept: true,
+      isTunnel: false,
+      wasFull: false,
     };
     this.#exchange = exchange;
     this.#onChange();

@@ -47,7 +47,8 @@ describe("requests", () => {
   test("a request in single bytes is the same as in one piece", () => {
     const text =
       "POST /a?b=c HTTP/1.1\r\nHost: X.test\r\nTransfer-Encoding: chunked\r\nX-A:  1 \r\n\r\n3\r\nabc\r\n10;x=y\r\n0123456789abcdef\r\n0\r\nsum: 7\r\n\r\n";
-    const [whole, pieces] = [server(), server()];
+    const whole = server();
+    const pieces = server();
     whole.connection.receive(bytes(text));
     for (const byte of bytes(text)) pieces.connection.receive(Uint8Array.of(byte));
     for (const { seen } of [whole, pieces]) {
@@ -212,7 +213,8 @@ describe("both ends", () => {
     const near = new Http1ClientConnection({ onChange: () => undefined });
     const move = (): void => {
       while (near.output.length > 0 || far.output.length > 0) {
-        const [out, back] = [near.output.slice(), far.output.slice()];
+        const out = near.output.slice();
+        const back = far.output.slice();
         near.sent(out.length);
         far.sent(back.length);
         far.receive(out);
@@ -258,7 +260,8 @@ describe("both ends", () => {
         onResponse: ({ status, upgrade }) => void (received += `${status} ${upgrade} `),
         onData: (data) => void (received += Buffer.from(data).toString()),
         onEnd: () => void (received += " end"),
-        ...{ onDrained: () => undefined, onAborted: () => undefined },
+        onDrained: () => undefined,
+        onAborted: () => undefined,
       },
     );
     move();

@@ -51,11 +51,15 @@ export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHea
   }
   return {
     head: {
-      ...{ method, authority, target: target.path, headers: fields.headers },
+      method,
+      authority,
+      target: target.path,
+      headers: fields.headers,
       hasBody: framing.type !== "none",
       upgrade: minor === "1" && fields.connection.has("upgrade") ? upgradeOf(fields) : undefined,
     },
-    ...{ framing, minor: minor === "1" ? 1 : 0 },
+    framing,
+    minor: minor === "1" ? 1 : 0,
     isKept: minor === "1" ? !fields.connection.has("close") : fields.connection.has("keep-alive"),
     expectsContinue: minor === "1" && fields.expectsContinue,
   };
@@ -73,10 +77,13 @@ export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: str
   const isPersistent = match[1] === "1" ? !fields.connection.has("close") : fields.connection.has("keep-alive");
   return {
     head: {
-      ...{ status, headers: fields.headers, hasBody: framing.type !== "none" },
+      status,
+      headers: fields.headers,
+      hasBody: framing.type !== "none",
       upgrade: status === 101 ? fields.upgrade : undefined,
     },
-    ...{ framing, minor: match[1] === "1" ? 1 : 0 },
+    framing,
+    minor: match[1] === "1" ? 1 : 0,
     isKept: isPersistent && framing.type !== "untilClose",
     expectsContinue: false,
   };
@@ -101,7 +108,14 @@ interface Fields {
 
 /** Headers that concern one connection only (RFC 9110 §7.6.1). */
 const ofConnection: ReadonlySet<string> = new Set([
-  ...["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade", "te", "expect", "host"],
+  "connection",
+  "keep-alive",
+  "proxy-connection",
+  "transfer-encoding",
+  "upgrade",
+  "te",
+  "expect",
+  "host",
   "http2-settings",
 ]);
 const noOptions: ReadonlySet<string> = new Set();
@@ -122,7 +136,10 @@ function parseFields(lines: readonly string[], { headersMax }: HeadLimits): Fiel
   const hosts = special.get("host") ?? [];
   return {
     headers: connection.size === 0 ? headers : headers.filter(([name]) => !connection.has(name)),
-    ...{ connection, lengths, host: hosts[0], hosts: hosts.length },
+    connection,
+    lengths,
+    host: hosts[0],
+    hosts: hosts.length,
     upgrade: special.get("upgrade")?.[0],
     expectsContinue: special.get("expect")?.[0]?.toLowerCase() === "100-continue",
     transferEncodings: special.get("transfer-encoding") ?? [],
@@ -198,7 +215,8 @@ function nameOf(raw: string): string {
 }
 
 function trimmed(line: string, start: number): string {
-  let [from, to] = [start, line.length];
+  let from = start;
+  let to = line.length;
   const isBlank = (at: number): boolean => line.charCodeAt(at) === 32 || line.charCodeAt(at) === 9;
   while (from < to && isBlank(from)) from++;
   while (to > from && isBlank(to - 1)) to--;

@@ -142,8 +142,12 @@ export class Http1ServerConnection implements ServerConnection {
     const exchange: Exchange = {
       request,
       body: new BodyReader(request.framing, this.#limits),
-      ...{ events: ignored, response: undefined },
-      ...{ isTunnel: false, hasReceived: !hasBody, hasAnswered: false, wasFull: false },
+      events: ignored,
+      response: undefined,
+      isTunnel: false,
+      hasReceived: !hasBody,
+      hasAnswered: false,
+      wasFull: false,
     };
     this.#exchange = exchange;
     if (request.expectsContinue && hasBody) this.#out.text("HTTP/1.1 100 Continue\r\n\r\n");

@@ -4,7 +4,11 @@ import { type Header, HttpError, type RequestHead, type ResponseHead } from "../
 
 /** Headers that HTTP/2 does not have. HTTP/1.1 would understand them as instructions. */
 const forbidden: ReadonlySet<string> = new Set([
-  ...["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"],
+  "connection",
+  "keep-alive",
+  "proxy-connection",
+  "transfer-encoding",
+  "upgrade",
 ]);
 const pseudoHeaders: ReadonlySet<string> = new Set([":method", ":scheme", ":authority", ":path"]);
 // eslint-disable-next-line no-control-regex
@@ -31,7 +35,8 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
     }
   }
   if (cookies.length > 0) headers.push(["cookie", cookies.join("; ")]);
-  const [method, target] = [pseudo.get(":method") ?? "", pseudo.get(":path") ?? ""];
+  const method = pseudo.get(":method") ?? "";
+  const target = pseudo.get(":path") ?? "";
   const authority = (pseudo.get(":authority") ?? host ?? "").toLowerCase();
   const isTarget = /^\/[!-~]*$/.test(target) || (target === "*" && method === "OPTIONS");
   if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(method) || !isTarget) throw invalid();
@@ -58,12 +63,10 @@ const isName = (name: string): boolean => /^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name
 const invalid = (): HttpError => new HttpError(400, "the headers of the request are not valid");
 
 export const headersOfRequest = ({ method, authority, target, headers }: RequestHead, scheme: string): Header[] => [
-  ...([
-    [":method", method],
-    [":scheme", scheme],
-    [":authority", authority],
-    [":path", target],
-  ] as const),
+  [":method", method],
+  [":scheme", scheme],
+  [":authority", authority],
+  [":path", target],
   // Without it, gRPC servers refuse calls.
   ["te", "trailers"],
   ...headers,

@@ -7,8 +7,13 @@ import { Http2ServerConnection } from "./server-connection.ts";
 
 const nothing = (): void => undefined;
 const ignored: Http2Events = {
-  ...{ onHeaders: nothing, onData: nothing, onReset: nothing, onDrained: nothing },
-  ...{ onGoAway: nothing, onPong: nothing, onError: nothing },
+  onHeaders: nothing,
+  onData: nothing,
+  onReset: nothing,
+  onDrained: nothing,
+  onGoAway: nothing,
+  onPong: nothing,
+  onError: nothing,
 };
 const pseudo: readonly Header[] = [
   [":method", "POST"],

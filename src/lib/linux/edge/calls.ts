@@ -278,7 +278,9 @@ export function syncFileSystem(fd: number): void {
 
 /** Whether a time server keeps the clock right, as `timedatectl` decides it: the estimated error is below its maximum. */
 export function isClockSynchronized(): boolean {
-  const [timexBytes, maxErrorAt, unsynchronizedMicroseconds] = [208, 24, 16_000_000n];
+  const timexBytes = 208;
+  const maxErrorAt = 24;
+  const unsynchronizedMicroseconds = 16_000_000n;
   const timex = new Uint8Array(timexBytes);
   const arena = new Arena();
   systemCall("adjtimex", "read the state of the clock", arena.bytes(timex));

@@ -75,7 +75,9 @@ const addressBytes = 20;
 
 /** As a program of classic BPF (socket(7), SO_ATTACH_FILTER). */
 function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
-  const [loadByte, jumpIfEqual, finish] = [0x30, 0x15, 0x06];
+  const loadByte = 0x30;
+  const jumpIfEqual = 0x15;
+  const finish = 0x06;
   const instruction = (code: number, operand: number, skipped = 0) => [code | (skipped << 16), operand];
   const words = filter.flatMap(({ offset, values }) => [
     ...instruction(loadByte, offset),
@@ -84,7 +86,8 @@ function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
   ]);
   const program = Int32Array.of(...words, ...instruction(finish, packetBytesMax));
   const header = BigInt64Array.of(BigInt(program.length / 2), BigInt(arena.bytes(program)));
-  const [solSocket, soAttachFilter] = [1, 26];
+  const solSocket = 1;
+  const soAttachFilter = 26;
   systemCall(
     "setsockopt",
     "attach packet filter",
@@ -101,7 +104,9 @@ function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
  * leaves the group.
  */
 export function joinMulticastGroup(group: Uint8Array, interfaceIndex: number): () => void {
-  const [afInet6, solIpv6, joinGroup] = [10, 41, 20];
+  const afInet6 = 10;
+  const solIpv6 = 41;
+  const joinGroup = 20;
   const fd = systemCall("socket", "multicast socket", afInet6, datagramNonblockCloexec, 0);
   const request = Uint8Array.of(...group, ...new Uint8Array(Int32Array.of(interfaceIndex).buffer));
   const arena = new Arena();

@@ -13,7 +13,8 @@ export function unmapUnusedCode(): void {
     // Only code is never written, so nothing is lost.
     const match = /^([0-9a-f]+)-([0-9a-f]+) r-xp /.exec(line);
     if (match === null || !line.endsWith(` ${program}`)) continue;
-    const [start, end] = [BigInt(`0x${match[1]}`), BigInt(`0x${match[2]}`)];
+    const start = BigInt(`0x${match[1]}`);
+    const end = BigInt(`0x${match[2]}`);
     trySystemCall("madvise", start, end - start, MADV_DONTNEED);
   }
 }

@@ -159,7 +159,15 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const own = [...(await volumes.mountsOf(pod, container, env, features)), ...injection.mounts];
     const mounts = [...own, ...(await kubeletMounts(request, own))];
     const config = containerConfigOf({
-      ...{ pod, container, attempt, round, image, env, mounts, imageMounts, injection },
+      pod,
+      container,
+      attempt,
+      round,
+      image,
+      env,
+      mounts,
+      imageMounts,
+      injection,
       targetContainerId: targetOf(request),
       machine: options.machine(),
       seccomp: options.seccomp,

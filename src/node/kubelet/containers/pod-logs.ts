@@ -35,7 +35,8 @@ export function createPodLogs(host: KubeletHost, root: string): PodLogs {
     async removeContainer(pod, { id, name, attempt }) {
       if (isCollected) await host.removeTree(linkOf(pod, name, id));
       const directory = `${podLogDirectory(root, pod)}/${name}`;
-      const [log, rotated] = [`${attempt}.log`, `${attempt}.log.`];
+      const log = `${attempt}.log`;
+      const rotated = `${attempt}.log.`;
       for (const file of await host.list(directory)) {
         if (file === log || file.startsWith(rotated)) await host.removeTree(`${directory}/${file}`);
       }

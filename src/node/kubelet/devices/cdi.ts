@@ -75,7 +75,8 @@ export function injectDevices(specs: readonly CdiSpec[], names: readonly string[
   const unknown: string[] = [];
   for (const name of new Set(names)) {
     const separator = name.indexOf("=");
-    const [kind, own] = [name.slice(0, separator), name.slice(separator + 1)];
+    const kind = name.slice(0, separator);
+    const own = name.slice(separator + 1);
     const spec = specs.findLast((each) => each.kind === kind && each.devices?.some((device) => device.name === own));
     if (!spec) {
       unknown.push(name);

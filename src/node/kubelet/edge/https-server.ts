@@ -126,7 +126,10 @@ export async function serveKubelet(options: KubeletServerOptions): Promise<Kubel
 }
 
 const secureContext = ({ certificate, key, apiServerCa, clientCa }: KubeletTls) => ({
-  ...{ cert: certificate, key, ca: [apiServerCa, clientCa], ciphers: tlsCiphers },
+  cert: certificate,
+  key,
+  ca: [apiServerCa, clientCa],
+  ciphers: tlsCiphers,
 });
 
 function listen(server: Server, { address, port }: KubeletServerOptions): Promise<void> {

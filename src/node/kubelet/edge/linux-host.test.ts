@@ -265,7 +265,8 @@ describe("probes over the network", () => {
   ])("HTTP: an answer may have %s", async (_title, answer) => {
     let asked = "";
     using server = Bun.listen({
-      ...{ port: 0, hostname: "127.0.0.1" },
+      port: 0,
+      hostname: "127.0.0.1",
       socket: { data: (socket, bytes) => void ((asked += bytes.toString()), socket.end(answer)) },
     });
     const headers = ["1", "2"].map((value) => ({ name: "X", value }));

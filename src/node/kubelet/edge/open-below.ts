@@ -15,7 +15,8 @@ export async function openBelow(root: string, relative: string): Promise<OpenedP
   try {
     const self = `/proc/self/fd/${file.fd}`;
     // This is the file that was opened, wherever a link that was changed meanwhile leads now.
-    const [path, top] = [await readlink(self), await realpath(root)];
+    const path = await readlink(self);
+    const top = await realpath(root);
     if (path !== top && !path.startsWith(`${top}/`)) return undefined;
     const info = await file.stat();
     if (info.isDirectory()) {

@@ -129,7 +129,8 @@ describe("thresholds", () => {
     });
     expect(
       amountOf(parseThresholds(["nodefs.available<10%"]).get("nodefs.available")!, {
-        ...{ available: 0, capacity: 2000 * gibibyte },
+        available: 0,
+        capacity: 2000 * gibibyte,
       }),
     ).toBe(200 * gibibyte);
   });
@@ -138,7 +139,8 @@ describe("thresholds", () => {
     const capacity = { cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" };
     const { thresholds } = policy({
       hard: "memory.available<100Mi,nodefs.available<10%",
-      ...{ soft: "memory.available<1Gi", grace: "memory.available=1m" },
+      soft: "memory.available<1Gi",
+      grace: "memory.available=1m",
     });
     expect(allocatableOf(capacity, thresholds)).toEqual({ cpu: "2", memory: "924Mi", "ephemeral-storage": "9Gi" });
     const { thresholds: none } = policy({ hard: "memory.available<2Gi" });

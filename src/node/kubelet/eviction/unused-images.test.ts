@@ -3,8 +3,12 @@ import type { ImageStatus } from "../../runtime/index.ts";
 import { bytesToFree, type ImageRecords, imagesToRemove, recordImages } from "./unused-images.ts";
 
 const image = (name: string, change: Partial<ImageStatus> = {}): ImageStatus => ({
-  ...{ id: `sha256:${name}`, repoTags: [`${name}:1`], repoDigests: [`${name}@sha256:d-${name}`], sizeBytes: 10 },
-  ...{ pinned: false, user: "" },
+  id: `sha256:${name}`,
+  repoTags: [`${name}:1`],
+  repoDigests: [`${name}@sha256:d-${name}`],
+  sizeBytes: 10,
+  pinned: false,
+  user: "",
   ...change,
 });
 const minute = 60_000;

@@ -45,7 +45,8 @@ export function usageOf({ containers, volumes }: PodUsage, { signal, hasDedicate
 /** Nothing can be requested of inodes and process ids. */
 export function requestOf(pod: Pod, signal: EvictionSignal): number {
   const requests = podRequests(pod);
-  const [memoryBytes, ephemeralStorageBytes] = [requests.get("memory") ?? 0, requests.get("ephemeral-storage") ?? 0];
+  const memoryBytes = requests.get("memory") ?? 0;
+  const ephemeralStorageBytes = requests.get("ephemeral-storage") ?? 0;
   const resource = resourceOf(signal);
   return resource === "memory" ? memoryBytes : resource === "ephemeral-storage" ? ephemeralStorageBytes : 0;
 }

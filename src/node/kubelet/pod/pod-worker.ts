@@ -450,7 +450,9 @@ export class PodWorker {
     const failure = await this.#options.startContainer({
       pod: this.#pod,
       container: target.container,
-      ...{ attempt, round, sandboxId },
+      attempt,
+      round,
+      sandboxId,
       instances: found.containers,
       ...(leftover === undefined ? {} : { leftover }),
       facts: this.#factsOf(found),

@@ -115,7 +115,8 @@ test("a status is written after a time-out that is followed by a conflict", asyn
 });
 
 const waiting = (reason: string, podIP?: string): PodStatus => ({
-  ...{ phase: "Pending", ...(podIP === undefined ? {} : { podIP }) },
+  phase: "Pending",
+  ...(podIP === undefined ? {} : { podIP }),
   containerStatuses: [
     { name: "main", image: "a", imageID: "", ready: false, restartCount: 0, state: { waiting: { reason } } },
   ],

@@ -18,7 +18,8 @@ test("after each step, no container has a higher CPU limit than its pod; after t
   const limits = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 4000 })), { minLength: 3, maxLength: 3 });
   fc.assert(
     fc.property(limits, limits, (before, after) => {
-      const [old, pod] = [podOf(before), podOf(after)];
+      const old = podOf(before);
+      const pod = podOf(after);
       const running = pod.spec!.containers.map((container, index) => {
         return { id: container.name, container, inForce: containerSizeOf(old, old.spec!.containers[index]!) };
       });

@@ -35,7 +35,8 @@ export function planResize(pod: Pod, sandbox: CgroupResources, running: readonly
     if (semanticallyEqual(size, inForce)) continue;
     if (needsRestart(container, inForce, size)) restarts.add(id);
     else {
-      const [from, to] = [containerCgroupOf(inForce), containerCgroupOf(size)];
+      const from = containerCgroupOf(inForce);
+      const to = containerCgroupOf(size);
       containerSteps.push({ type: "container", id, name: container.name, size, from, to });
     }
   }

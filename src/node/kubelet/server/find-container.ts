@@ -25,7 +25,8 @@ export function findLogged(
   containers: readonly ContainerStatus[],
   { container, previous }: { readonly container: string; readonly previous: boolean },
 ): ContainerStatus {
-  const [quotedContainer, quotedPod] = [JSON.stringify(container), JSON.stringify(pod.metadata.name)];
+  const quotedContainer = JSON.stringify(container);
+  const quotedPod = JSON.stringify(pod.metadata.name);
   if (!findContainer(pod, container)) {
     throw new RequestError(404, `container ${quotedContainer} not found in pod ${quotedPod}`);
   }

@@ -63,7 +63,9 @@ export class ManifestFolder {
   async #read(): Promise<void> {
     this.#isQueued = false;
     const { host, directory, nodeName, onRead } = this.#options;
-    const [byFile, byKey, problems] = [new Map<string, Pod>(), new Map<string, Pod>(), new Map<string, string>()];
+    const byFile = new Map<string, Pod>();
+    const byKey = new Map<string, Pod>();
+    const problems = new Map<string, string>();
     for (const name of (await host.list(directory)).filter(isManifestName).toSorted()) {
       let pod = this.#pods.get(name);
       try {

@@ -57,7 +57,9 @@ function resourcesOf(pod: Pod, { status }: ContainerSample): CgroupResources {
 const family =
   (type: Family["type"]) =>
   (name: string, help: string, of: (usage: ResourceUsage) => number | undefined): ContainerFamily => ({
-    ...{ name: `container_${name}`, type, help },
+    name: `container_${name}`,
+    type,
+    help,
     of: ({ usage }) => [{ value: of(usage) }],
   });
 const counter = family("counter");

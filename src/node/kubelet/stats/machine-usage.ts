@@ -65,7 +65,8 @@ export function parseMachineUsage(
   )
     .split(" ")
     .map(Number);
-  const [userNs, systemNs] = [(user + nice) * tickNs, (system + irq + softIrq + steal) * tickNs];
+  const userNs = (user + nice) * tickNs;
+  const systemNs = (system + irq + softIrq + steal) * tickNs;
   const bootedAtMs = parseBootTimeMs(texts.stat);
   return {
     atMs,

@@ -118,7 +118,11 @@ function memoryOf(atMs: number, memory: Memory, limitBytes?: number): object {
   return {
     time: formatTime(atMs),
     ...(limitBytes !== undefined && { availableBytes: Math.max(0, limitBytes - workingSetBytes) }),
-    ...{ usageBytes, workingSetBytes, rssBytes, pageFaults, majorPageFaults },
+    usageBytes,
+    workingSetBytes,
+    rssBytes,
+    pageFaults,
+    majorPageFaults,
   };
 }
 

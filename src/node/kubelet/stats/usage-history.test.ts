@@ -8,7 +8,8 @@ function sample(minute: number, pods: Readonly<Record<string, string>>): NodeSam
   return {
     usage: { atMs: minute * 60_000, cpu: { totalNs: minute * 120e9 }, memory },
     pods: Object.entries(pods).map(([name, uid]) => ({
-      ...{ pod: { metadata: { namespace: "a", name, uid } }, cpuNs: minute * 30e9 },
+      pod: { metadata: { namespace: "a", name, uid } },
+      cpuNs: minute * 30e9,
       containers: [{ usage: { memory } }, { usage: { memory } }],
     })),
   } as unknown as NodeSample;

@@ -162,8 +162,14 @@ export class CertificateSources {
     return client.create(podCertificateRequests, {
       metadata: { namespace, generateName: "req-", ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid }] },
       spec: {
-        ...{ signerName, podName: name, podUID: uid, nodeName, nodeUID: node.metadata.uid! },
-        ...{ serviceAccountName, serviceAccountUID: account.metadata.uid!, stubPKCS10Request: stub.toBase64() },
+        signerName,
+        podName: name,
+        podUID: uid,
+        nodeName,
+        nodeUID: node.metadata.uid!,
+        serviceAccountName,
+        serviceAccountUID: account.metadata.uid!,
+        stubPKCS10Request: stub.toBase64(),
         ...(maxExpirationSeconds === undefined ? {} : { maxExpirationSeconds }),
         ...(userAnnotations === undefined ? {} : { unverifiedUserAnnotations: userAnnotations }),
       },

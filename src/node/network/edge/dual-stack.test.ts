@@ -31,7 +31,10 @@ let network: NodePodNetwork;
 
 const newNetwork = (podCidr: string, folder: string): NodePodNetwork =>
   createPodNetwork({
-    ...{ world, directory: folder, podCidr, clusterCidr: "10.42.0.0/16,fd00:42::/56" },
+    world,
+    directory: folder,
+    podCidr,
+    clusterCidr: "10.42.0.0/16,fd00:42::/56",
     reserved: { ports: [6443], serviceCidr: "10.43.0.0/16,fd00:43::/112" },
   });
 
@@ -77,7 +80,8 @@ describe.skipIf(!isRoot || !kernelHas("IPv6"))("pod network with two IP families
   });
 
   test("pods reach each other and the node in both families, and the outside as the node", async () => {
-    const [a, b] = [await pod("a"), await pod("b")];
+    const a = await pod("a");
+    const b = await pod("b");
     expect([a.v4, a.v6, b.v6]).toEqual(["10.42.0.2", "fd00:42::2", "fd00:42::3"]);
     expect(reach(a.namespace, b.v4, b.namespace)).toBe(a.v4);
     expect(reach(a.namespace, b.v6, b.namespace)).toBe(a.v6);
@@ -91,7 +95,9 @@ describe.skipIf(!isRoot || !kernelHas("IPv6"))("pod network with two IP families
   });
 
   test.each(["fd00:42::99", "fd00:42::4", "2001:db8::9", "fe80::99"])("a pod cannot send as %s", async (forged) => {
-    const [a] = [await pod("a"), await pod("b"), await pod("c")];
+    const a = await pod("a");
+    await pod("b");
+    await pod("c");
     using route = a.namespace.run(() => new RouteSocket());
     const interfaceIndex = route.link("eth0")!.index;
     route.addAddress({ interfaceIndex, address: `${forged}/128` });
@@ -109,7 +115,8 @@ describe.skipIf(!isRoot || !kernelHas("IPv6"))("pod network with two IP families
 
   test("a host port has the families of its hostIP, and never a port of the node", async () => {
     const both = await pod("both", hostPort(8080));
-    const [v4, v6] = [await pod("v4", hostPort(8081, "0.0.0.0")), await pod("v6", hostPort(8081, "2001:DB8:0::1"))];
+    const v4 = await pod("v4", hostPort(8081, "0.0.0.0"));
+    const v6 = await pod("v6", hostPort(8081, "2001:DB8:0::1"));
     expect(reach(outside, uplink.nodeAddress, both.namespace, 8080)).toBe(uplink.machineAddress);
     expect(reach(both.namespace, gateway, both.namespace, 8080)).toBe(gateway);
     expect(reach(node, "127.0.0.1", both.namespace, 8080)).toBe("10.42.0.1");

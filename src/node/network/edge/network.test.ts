@@ -98,7 +98,8 @@ describe.skipIf(!isRoot)("pod network", () => {
   });
 
   test("pods reach each other, the node, and themselves", async () => {
-    const [a, b] = [await pod("a"), await pod("b")];
+    const a = await pod("a");
+    const b = await pod("b");
     expect([a.ip, b.ip]).toEqual(["10.42.0.2", "10.42.0.3"]);
     expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
     expect(reach(a.namespace, a.ip, 80, a.namespace)).toBe(a.ip);
@@ -108,7 +109,8 @@ describe.skipIf(!isRoot)("pod network", () => {
   });
 
   test("what others took down is found and comes back", async () => {
-    const [a, b] = [await pod("a", [tcp(80, 8080)]), await pod("b")];
+    const a = await pod("a", [tcp(80, 8080)]);
+    const b = await pod("b");
     expect(await network.check()).toEqual([]);
     using route = new RouteSocket();
     const device = route.links().find(({ name }) => name.endsWith("2a0002"))!;
@@ -143,11 +145,14 @@ describe.skipIf(!isRoot)("pod network", () => {
   });
 
   test("nodes behind a router: pods reach each other with their own addresses, strangers reach none", async () => {
-    const [router, far] = [namespace(), namespace()];
+    const router = namespace();
+    const far = namespace();
     connectMachines(node, router, { subnet: "192.0.2.0/24", nodeAddress, machineAddress: outsideAddress });
     const farAddress = "198.51.100.1";
     connectMachines(router, far, {
-      ...{ subnet: "198.51.100.0/24", nodeAddress: "198.51.100.9", machineAddress: farAddress },
+      subnet: "198.51.100.0/24",
+      nodeAddress: "198.51.100.9",
+      machineAddress: farAddress,
     });
     router.run(() => writeSysctl("net/ipv4/ip_forward", "1"));
     const routeFrom = (machine: TestNamespace, gateway: string) => {
@@ -199,7 +204,8 @@ describe.skipIf(!isRoot)("pod network", () => {
   });
 
   test("a pod cannot send from an address that is not its own, nor to the node's loopback", async () => {
-    const [a, b] = [await pod("a"), await pod("b")];
+    const a = await pod("a");
+    const b = await pod("b");
     using route = a.namespace.run(() => new RouteSocket());
     const interfaceIndex = route.link("eth0")?.index ?? 0;
     route.addAddress({ interfaceIndex, address: "10.42.0.99/32" });
@@ -355,7 +361,8 @@ describe.skipIf(!isRoot)("pod network", () => {
     const otherDirectory = testFolder();
     const other = newNetwork({ directory: otherDirectory, podCidr: "10.42.1.0/24" });
     await other.start();
-    const [a, b] = [await pod("same-name"), await pod("same-name", [], other)];
+    const a = await pod("same-name");
+    const b = await pod("same-name", [], other);
     expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
     await other.destroy();
     expect(existsSync(otherDirectory)).toBe(false);
@@ -379,7 +386,8 @@ describe.skipIf(!isRoot)("pod network", () => {
 
   test("passes a firewall that drops forwarded packets, as Docker's does, and leaves it as it was", async () => {
     using tables = new NftSocket();
-    const [a, b] = [await pod("a"), await pod("b")];
+    const a = await pod("a");
+    const b = await pod("b");
     tables.commit(
       new NftBatch()
         .addTable("filter")

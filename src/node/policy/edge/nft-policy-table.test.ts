@@ -35,7 +35,10 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
     // The node's own sockets and settings belong to its namespace.
     setNetworkNamespace(node.fd);
     network = createPodNetwork({
-      ...{ world, directory: testFolder(), podCidr: "10.42.0.0/24", clusterCidr: "10.42.0.0/16" },
+      world,
+      directory: testFolder(),
+      podCidr: "10.42.0.0/24",
+      clusterCidr: "10.42.0.0/16",
     });
     await network.start();
     planner = new PolicyPlanner("IPv4");
@@ -86,7 +89,9 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   };
 
   test("default deny, then by label and by named port; the node always reaches its pods", async () => {
-    const [web, friend, stranger] = [await pod("web"), await pod("friend"), await pod("stranger")];
+    const web = await pod("web");
+    const friend = await pod("friend");
+    const stranger = await pod("stranger");
     serve(web.namespace, 8080);
     serve(web.namespace, 9090);
     expect(reaches(stranger.namespace, web.ip, 8080)).toBe(true);
@@ -121,7 +126,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   }
 
   test("other nodes reach all pods, and other machines do not", async () => {
-    const [machine, web] = [outside(), await pod("web")];
+    const machine = outside();
+    const web = await pod("web");
     serve(web.namespace, 8080);
     allow("deny", { podSelector: {}, policyTypes: ["Ingress"] });
     expect(reaches(machine, web.ip, 8080)).toBe(false);
@@ -132,7 +138,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
 
   test("egress by IP block with exceptions and port ranges; the name server stays reachable, the node does not", async () => {
     const machine = outside();
-    const [client, other] = [await pod("client"), await pod("other")];
+    const client = await pod("client");
+    const other = await pod("other");
     for (const port of [80, 8080, 8090]) serve(machine, port);
     for (const port of [53, 80]) serve(node, port);
     serve(other.namespace, 8080);
@@ -153,7 +160,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   });
 
   test("a connection that is no longer allowed stops in both directions, and goes on when it is allowed again", async () => {
-    const [web, client] = [await pod("web"), await pod("client")];
+    const web = await pod("web");
+    const client = await pod("client");
     const listener = serve(web.namespace, 8080);
     using connection = client.namespace.connect(web.ip, 8080);
     using accepted = listener.accept();
@@ -168,7 +176,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   });
 
   test("UDP answers pass, and unasked datagrams do not", async () => {
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     using there = server.namespace.udp("0.0.0.0", 5000);
     using here = client.namespace.udp();
     allow("closed", { podSelector: { matchLabels: { app: "client" } }, policyTypes: ["Ingress"] });
@@ -211,7 +220,9 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   });
 
   test("nothing of a stranger passes, whatever it looks like", async () => {
-    const [web, friend, stranger] = [await pod("web"), await pod("friend"), await pod("stranger")];
+    const web = await pod("web");
+    const friend = await pod("friend");
+    const stranger = await pod("stranger");
     const isReached = (from: TestPod, protocol: number, payload: Uint8Array): boolean => {
       using sender = from.namespace.raw(protocol);
       using receiver = web.namespace.raw(protocol);
@@ -239,7 +250,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   });
 
   test("packets that the kernel does not track fit no rule", async () => {
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     using there = server.namespace.udp("0.0.0.0", 5000);
     using here = client.namespace.udp();
     const arrives = () => here.send("x", { address: server.ip, port: 5000 }) && there.hasDatagram;
@@ -260,7 +272,8 @@ describe.skipIf(!isRoot)("policies in the kernel", () => {
   });
 
   test("a replacement keeps the rules, and a removed table is noticed", async () => {
-    const [web, client] = [await pod("web"), await pod("client")];
+    const web = await pod("web");
+    const client = await pod("client");
     serve(web.namespace, 8080);
     allow("deny", { podSelector: {}, policyTypes: ["Ingress"] });
     table.replace(planner.takeAll());

@@ -7,10 +7,8 @@ import { createFakeWorld } from "../../../lib/base/fake-world.ts";
 import { readSysctl, writeSysctl } from "../../../lib/netlink/index.ts";
 import { raiseConntrackSettings, restoreConntrackSettings } from "./conntrack-settings.ts";
 
-const [closeWait, liberal] = [
-  "net/netfilter/nf_conntrack_tcp_timeout_close_wait",
-  "net/netfilter/nf_conntrack_tcp_be_liberal",
-];
+const closeWait = "net/netfilter/nf_conntrack_tcp_timeout_close_wait";
+const liberal = "net/netfilter/nf_conntrack_tcp_be_liberal";
 
 test.skipIf(!isRoot || readSysctl(closeWait) === undefined).each([
   ["a low value is raised and restored", "60", undefined, ["3600", "60"]],

@@ -14,7 +14,8 @@ const minimums = {
 /** `mark`: a file with the value that the setting had. */
 const settingsOf = (directory: string) =>
   Object.entries(minimums).map(([name, minimum]) => ({
-    ...{ setting: `net/netfilter/${name}`, minimum },
+    setting: `net/netfilter/${name}`,
+    minimum,
     mark: join(directory, `${name}.before`),
   }));
 

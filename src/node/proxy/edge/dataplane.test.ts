@@ -28,15 +28,29 @@ import { testFolder } from "../../../../test/support/test-folder.ts";
 const world = createSystemWorld({ level: "error" });
 const addressesByFamily = {
   IPv4: {
-    ...{ clusterCidr: "10.42.0.0/16", podCidr: "10.42.0.0/24", gateway: "10.42.0.1" },
-    ...{ serviceCidr: "10.43.0.0/16", vip: "10.43.0.80", otherVip: "10.43.0.81" },
-    ...{ subnet: "192.0.2.0/24", node: "192.0.2.1", outside: "192.0.2.9", external: "192.0.2.50" },
+    clusterCidr: "10.42.0.0/16",
+    podCidr: "10.42.0.0/24",
+    gateway: "10.42.0.1",
+    serviceCidr: "10.43.0.0/16",
+    vip: "10.43.0.80",
+    otherVip: "10.43.0.81",
+    subnet: "192.0.2.0/24",
+    node: "192.0.2.1",
+    outside: "192.0.2.9",
+    external: "192.0.2.50",
     sourceRanges: ["198.51.100.0/24", "192.0.2.8/29"],
   },
   IPv6: {
-    ...{ clusterCidr: "fd00:42::/56", podCidr: "fd00:42::/64", gateway: "fd00:42::1" },
-    ...{ serviceCidr: "fd00:43::/112", vip: "fd00:43::80", otherVip: "fd00:43::81" },
-    ...{ subnet: "2001:db8::/64", node: "2001:db8::1", outside: "2001:db8::9", external: "2001:db8::50" },
+    clusterCidr: "fd00:42::/56",
+    podCidr: "fd00:42::/64",
+    gateway: "fd00:42::1",
+    serviceCidr: "fd00:43::/112",
+    vip: "fd00:43::80",
+    otherVip: "fd00:43::81",
+    subnet: "2001:db8::/64",
+    node: "2001:db8::1",
+    outside: "2001:db8::9",
+    external: "2001:db8::50",
     sourceRanges: ["0.0.0.0/0", "2001:db8:1::/48", "2001:db8::8/125"],
   },
 } as const;
@@ -147,8 +161,12 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   const any = anyAddress[family];
   const iptables = family === "IPv4" ? "iptables" : "ip6tables";
   const layout = {
-    ...{ log: world.log, table: "kubun-services", family, markBit: 0x4000 },
-    ...{ clusterCidr: cidrOf(clusterCidr), serviceCidr: cidrOf(serviceCidr) },
+    log: world.log,
+    table: "kubun-services",
+    family,
+    markBit: 0x4000,
+    clusterCidr: cidrOf(clusterCidr),
+    serviceCidr: cidrOf(serviceCidr),
   };
 
   beforeEach(async () => {
@@ -177,7 +195,8 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   });
 
   test("pods, the node and the pod itself reach a cluster IP", async () => {
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     const listener = serve(server);
     services.put(service("web", vip, [{ port: 80, targetPort: 8080 }]));
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
@@ -191,7 +210,8 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
 
   test("node ports answer on 127.0.0.1, on the node's addresses, to pods and to outsiders", async () => {
     const machine = outside();
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     const listener = serve(server);
     services.put(service("web", vip, [{ port: 80, nodePort: 30080 }], { type: "NodePort" }));
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
@@ -283,7 +303,9 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   });
 
   test("an endpoint that goes gets no new connections and keeps the old ones", async () => {
-    const [old, young, client] = [await pod("old"), await pod("young"), await pod("client")];
+    const old = await pod("old");
+    const young = await pod("young");
+    const client = await pod("client");
     const oldListener = serve(old);
     const youngListener = serve(young);
     services.put(service("web", vip, [{ port: 80 }]));
@@ -361,7 +383,9 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   );
 
   test("a UDP flow moves on when its endpoint goes", async () => {
-    const [a, b, client] = [await pod("a"), await pod("b"), await pod("client")];
+    const a = await pod("a");
+    const b = await pod("b");
+    const client = await pod("client");
     using serverA = a.namespace.udp(any, 5353);
     using serverB = b.namespace.udp(any, 5353);
     services.put(service("dns", vip, [{ port: 53, protocol: "UDP" }]));
@@ -381,8 +405,12 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   });
 
   test("an attempt to connect moves on when its endpoint is dead and goes; an open connection stays", async () => {
-    const [a, b, dead, client] = [await pod("a"), await pod("b"), await pod("dead"), await pod("client")];
-    const [serverA, serverB] = [serve(a), serve(b)];
+    const a = await pod("a");
+    const b = await pod("b");
+    const dead = await pod("dead");
+    const client = await pod("client");
+    const serverA = serve(a);
+    const serverB = serve(b);
     const lead = async (to: Pod): Promise<void> => {
       endpointSlices.put(slice("web", [to.ip], [{ port: 8080 }]));
       await applied();
@@ -448,7 +476,9 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
 
   test("policy Local: outsiders meet only endpoints of this node, insiders all", async () => {
     const machine = outside();
-    const [here, elsewhere, client] = [await pod("here"), await pod("elsewhere"), await pod("client")];
+    const here = await pod("here");
+    const elsewhere = await pod("elsewhere");
+    const client = await pod("client");
     const listenHere = serve(here);
     const listenElsewhere = serve(elsewhere);
     const spec = { type: "NodePort", externalTrafficPolicy: "Local" } as const;
@@ -503,7 +533,8 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
 
   test("source ranges bind outsiders and pods at the address of a load balancer, and nowhere else", async () => {
     const machine = outside();
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     const listener = serve(server);
     const balanced = (...ranges: string[]): Service => ({
       ...service("web", vip, [{ port: 80, nodePort: 30080 }], {
@@ -548,7 +579,8 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   });
 
   test("rules that keep servers apart can be removed before the proxy runs", async () => {
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     const listener = serve(server);
     const ports = [
       { name: "http", port: 80 },
@@ -574,7 +606,8 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   });
 
   test("a restart replaces what an earlier run left, and open connections live on", async () => {
-    const [server, client] = [await pod("server"), await pod("client")];
+    const server = await pod("server");
+    const client = await pod("client");
     const listener = serve(server);
     services.put(service("web", vip, [{ port: 80 }]), service("gone", otherVip, [{ port: 80 }]));
     endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]), slice("gone", [server.ip], [{ port: 8080 }]));

@@ -120,7 +120,8 @@ describe("userspace dataplane", () => {
 
   test("an endpoint that goes keeps its connections; new ones go elsewhere", async () => {
     const port = freePort();
-    const [a, b] = [server("a"), server("b")];
+    const a = server("a");
+    const b = server("b");
     const before = frontend(port, [a]);
     await dataplane.replace([before]);
     const old = await client(port);

@@ -47,7 +47,9 @@ export function daemonOf({ runtimeName, runtimeVersion, status, cgroupDriver: to
   const handler = status.runtimeHandlers.find(({ name }) => name === "");
   return {
     version: {
-      ...{ runtimeName, runtimeVersion, userNamespaces: false },
+      runtimeName,
+      runtimeVersion,
+      userNamespaces: false,
       // systemd would undo limits that are written into its groups.
       podCgroups: cgroupDriver === "cgroupfs",
       imageMounts: first !== undefined && (major > first[0] || (major === first[0] && minor >= first[1])),

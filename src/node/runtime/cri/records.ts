@@ -44,7 +44,14 @@ export function sandboxRecordOf(sandbox: PodSandbox, info: Entries): SandboxReco
   const config = JSON.parse(recordOf(sandbox.annotations)[keys.sandbox]!) as SandboxConfig;
   const { podNamespace, podName, podUid, attempt, labels, annotations } = config;
   const status: SandboxStatus = {
-    ...{ id: sandbox.id, podNamespace, podName, podUid, attempt, labels, annotations, ips: [] },
+    id: sandbox.id,
+    podNamespace,
+    podName,
+    podUid,
+    attempt,
+    labels,
+    annotations,
+    ips: [],
     state: sandboxStates[sandbox.state] ?? "notReady",
     createdAtMs: millisecondsOf(sandbox.createdAt),
   };
@@ -55,12 +62,18 @@ export function containerRecordOf(sandboxId: string, given: CriContainerStatus, 
   const annotations = recordOf(given.annotations);
   const user = given.user?.linux;
   const status: ContainerStatus = {
-    ...{ id: given.id, sandboxId, name: given.metadata?.name ?? "", attempt: given.metadata?.attempt ?? 0 },
+    id: given.id,
+    sandboxId,
+    name: given.metadata?.name ?? "",
+    attempt: given.metadata?.attempt ?? 0,
     state: containerStates[given.state] ?? "unknown",
     createdAtMs: millisecondsOf(given.createdAt),
     startedAtMs: millisecondsOf(given.startedAt),
     finishedAtMs: millisecondsOf(given.finishedAt),
-    ...{ exitCode: given.exitCode, signal: 0, reason: given.reason, message: given.message },
+    exitCode: given.exitCode,
+    signal: 0,
+    reason: given.reason,
+    message: given.message,
     image: annotations[keys.image] ?? "",
     imageId: given.imageRef,
     ...(user ? { user: { uid: user.uid, gid: user.gid, groups: user.supplementalGroups } } : {}),

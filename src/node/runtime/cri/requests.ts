@@ -69,14 +69,26 @@ export interface ContainerContext extends RequestContext {
 export function containerRequest(config: ContainerConfig, context: ContainerContext): CriContainerConfig {
   const { name, attempt, command, args, logPath, stdin, stdinOnce, tty, stopSignal } = config;
   const mounts = config.mounts.map(({ containerPath, hostPath, readOnly, isRecursiveReadOnly, propagation }) => ({
-    ...{ containerPath, hostPath, readonly: readOnly, recursiveReadOnly: isRecursiveReadOnly },
+    containerPath,
+    hostPath,
+    readonly: readOnly,
+    recursiveReadOnly: isRecursiveReadOnly,
     propagation: propagations[propagation],
   }));
   const imageMounts = (config.imageMounts ?? []).map(({ containerPath, image, subPath }) => ({
-    ...{ containerPath, image: { image }, imageSubPath: subPath, readonly: true },
+    containerPath,
+    image: { image },
+    imageSubPath: subPath,
+    readonly: true,
   }));
   return {
-    ...{ metadata: { name, attempt }, command, args, logPath, stdin, stdinOnce, tty },
+    metadata: { name, attempt },
+    command,
+    args,
+    logPath,
+    stdin,
+    stdinOnce,
+    tty,
     image: { image: context.image.id, userSpecifiedImage: config.image },
     workingDir: config.workingDirectory,
     envs: config.env.map((variable) => ({ key: variable.name, value: variable.value })),
@@ -112,9 +124,12 @@ export function resourcesOf(
 ): Resources {
   const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes, hugePages } = resources;
   return {
-    ...{ cpuShares, cpuPeriod: cpuPeriodUs, cpuQuota: cpuQuotaUs || noQuota },
+    cpuShares,
+    cpuPeriod: cpuPeriodUs,
+    cpuQuota: cpuQuotaUs || noQuota,
     // The second limit is of memory plus swap.
-    ...{ memoryLimitInBytes: memoryLimitBytes, memorySwapLimitInBytes: memoryLimitBytes },
+    memoryLimitInBytes: memoryLimitBytes,
+    memorySwapLimitInBytes: memoryLimitBytes,
     hugepageLimits: hugePages?.map(({ pageBytes, bytes }) => ({ pageSize: hugePageName(pageBytes), limit: bytes })),
   };
 }
@@ -123,7 +138,11 @@ function securityOf({ security, targetContainerId }: ContainerConfig, context: C
   const { privileged, supplementalGroups, maskedPaths, readonlyPaths, runAsGroup } = security;
   const target = targetContainerId === undefined ? {} : { pid: namespaceModes.target, targetId: targetContainerId };
   return {
-    ...{ privileged, supplementalGroups, maskedPaths, readonlyPaths, ...userOf(security, context.image) },
+    privileged,
+    supplementalGroups,
+    maskedPaths,
+    readonlyPaths,
+    ...userOf(security, context.image),
     runAsGroup: runAsGroup === undefined ? undefined : { value: runAsGroup },
     capabilities: { addCapabilities: security.addCapabilities, dropCapabilities: security.dropCapabilities },
     namespaceOptions: { ...namespacesOf(context.sandbox), ...target },

@@ -65,7 +65,12 @@ interface Instruction {
 }
 
 /** Registers: 0 has the result, 1 the context, and after the loads a temporary value. */
-const [result, context, type, access, major, minor] = [0, 1, 2, 3, 4, 5] as const;
+const result = 0;
+const context = 1;
+const type = 2;
+const access = 3;
+const major = 4;
+const minor = 5;
 
 /** The program as `struct bpf_insn[]`. It returns 1 if a rule allows the whole request. */
 export function buildDeviceProgram(rules: readonly DeviceRule[]): Uint8Array {

@@ -19,7 +19,11 @@ test("instructions have the meaning that they have in a Dockerfile", () => {
     Entrypoint: ["/web", "--port", "80"],
     Cmd: ["/bin/sh", "-c", "echo $HOME"],
     Env: [
-      ...["A=10", "B=two words", "C=$A", "D=$A", "OLD=all the rest"],
+      "A=10",
+      "B=two words",
+      "C=$A",
+      "D=$A",
+      "OLD=all the rest",
       "PATH=/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     ],
     WorkingDir: "/srv/web10",

@@ -25,7 +25,9 @@ const resumesMax = 20;
 export function download(body: ReadableStream<Uint8Array>, options: DownloadOptions): ReadableStream<Uint8Array> {
   const { clock, pace, bytesMax, failed } = options;
   let reader = body.getReader();
-  let [offset, openedAt, resumes] = [0, 0, 0];
+  let offset = 0;
+  let openedAt = 0;
+  let resumes = 0;
   let period = { bytes: 0, waitedMs: 0 };
   const cancel = () => void reader.cancel().catch(() => undefined);
 
@@ -48,7 +50,9 @@ export function download(body: ReadableStream<Uint8Array>, options: DownloadOpti
         const isWorthIt = offset - openedAt >= pace.bytesMin && ++resumes <= resumesMax;
         const rest = isWorthIt ? await options.resume?.(offset) : undefined;
         if (rest === undefined) throw failed(`the download broke off after ${offset} bytes: ${reasonOf(error)}`, error);
-        [reader, openedAt, period] = [rest.getReader(), offset, { bytes: 0, waitedMs: 0 }];
+        reader = rest.getReader();
+        openedAt = offset;
+        period = { bytes: 0, waitedMs: 0 };
       }
     }
   }

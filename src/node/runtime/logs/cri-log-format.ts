@@ -14,7 +14,8 @@ export function encodeLogRecords(
   output: Uint8Array,
   spans: readonly LogSpan[],
 ): Uint8Array {
-  const [partialHead, fullHead] = [Buffer.from(`${time} ${stream} P `), Buffer.from(`${time} ${stream} F `)];
+  const partialHead = Buffer.from(`${time} ${stream} P `);
+  const fullHead = Buffer.from(`${time} ${stream} F `);
   const bytes = Buffer.allocUnsafe(spans.reduce((sum, { start, end }) => sum + fullHead.length + end - start + 1, 0));
   let at = 0;
   for (const { start, end, partial } of spans) {

@@ -19,7 +19,8 @@ export function parseCpuNs(version: 1 | 2, read: ReadGroupFile): number | undefi
 const tickNs = 1e7;
 
 function parseVersion1(read: ReadGroupFile): Omit<ResourceUsage, "atMs"> {
-  const [times, limited] = [read("cpuacct", "cpuacct.stat"), read("cpu", "cpu.stat")];
+  const times = read("cpuacct", "cpuacct.stat");
+  const limited = read("cpu", "cpu.stat");
   const stat = read("memory", "memory.stat");
   const usageBytes = Number(read("memory", "memory.usage_in_bytes"));
   return {

@@ -22,9 +22,22 @@ import { WatchStream } from "./watch-stream.ts";
 
 const healthServing = 1;
 const authMethods = [
-  ...["AuthEnable", "AuthDisable", "Authenticate"],
-  ...["UserAdd", "UserGet", "UserList", "UserDelete", "UserChangePassword", "UserGrantRole", "UserRevokeRole"],
-  ...["RoleAdd", "RoleGet", "RoleList", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"],
+  "AuthEnable",
+  "AuthDisable",
+  "Authenticate",
+  "UserAdd",
+  "UserGet",
+  "UserList",
+  "UserDelete",
+  "UserChangePassword",
+  "UserGrantRole",
+  "UserRevokeRole",
+  "RoleAdd",
+  "RoleGet",
+  "RoleList",
+  "RoleDelete",
+  "RoleGrantPermission",
+  "RoleRevokePermission",
 ] as const;
 const memberMethods = ["MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"] as const;
 

@@ -61,7 +61,8 @@ async function checkHash(file: RandomAccess): Promise<void> {
   for (let at = 0; at < end; at += hashStepBytes) {
     hash.update(await file.read(at, Math.min(hashStepBytes, end - at)));
   }
-  const [actual, expected] = [hash.digest(), await file.read(end, hashLength)];
+  const actual = hash.digest();
+  const expected = await file.read(end, hashLength);
   if (actual.some((byte, i) => byte !== expected[i])) {
     throw new BoltError("it is damaged: its contents do not have the hash that stands at its end");
   }

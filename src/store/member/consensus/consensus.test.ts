@@ -28,7 +28,9 @@ test("a request for a vote during the first write of a run is answered after tha
   };
   const member = await openMember({
     world: createTestWorld(),
-    ...{ disk: new FaultyDisk({ random: seededRandom(1) }), directory: "data", peers },
+    disk: new FaultyDisk({ random: seededRandom(1) }),
+    directory: "data",
+    peers,
     origin: { clusterId: "test", memberId: 1, founders },
     onFatal: (error) => answered.reject(error),
   });
@@ -65,7 +67,8 @@ test("no proposal is sent before the number of its run is durable", async () => 
   };
   const options: MemberOptions = {
     world: createTestWorld(),
-    ...{ disk, directory: "data" },
+    disk,
+    directory: "data",
     origin: { clusterId: "test", memberId: 1, founders },
     onFatal: (error) => isProposed.reject(error),
   };
@@ -97,7 +100,10 @@ test("a member whose peers are removed completes the requests that it had sent t
     close: () => Promise.resolve(),
   };
   const member = await openMember({
-    ...{ world, disk: new FaultyDisk({ random: seededRandom(1) }), directory: "data", peers },
+    world,
+    disk: new FaultyDisk({ random: seededRandom(1) }),
+    directory: "data",
+    peers,
     origin: { clusterId: "test", memberId: 1, founders },
     onFatal: (error) => failures.push(error),
   });
@@ -140,7 +146,10 @@ test("a write is done although the disk has lost the number of an earlier run, w
   };
   const failures: unknown[] = [];
   const member = await openMember({
-    ...{ world, disk: new FaultyDisk({ random: seededRandom(1) }), directory: "data", peers },
+    world,
+    disk: new FaultyDisk({ random: seededRandom(1) }),
+    directory: "data",
+    peers,
     origin: { clusterId: "test", memberId: 1, founders: { voters: [[1, 2, 3]], learners: [] } },
     onFatal: (error) => failures.push(error),
   });

@@ -111,7 +111,9 @@ export class Consensus {
       durable,
     );
     this.#log = new LogWriter({
-      ...{ world, wal, reserve: options.reserve },
+      world,
+      wal,
+      reserve: options.reserve,
       isClosed: () => this.#isClosed(),
       onDone: () => this.#attempt(() => this.#run()),
       onFailed: (error) => this.#fail(error),

@@ -18,7 +18,10 @@ test("a log that ends before its snapshot continues behind it, and the member as
 
   const open = () =>
     new LocalConsensus({
-      ...{ ...options, world: createTestWorld(), segmentSizeBytes: undefined, peers: undefined },
+      ...options,
+      world: createTestWorld(),
+      segmentSizeBytes: undefined,
+      peers: undefined,
       onCrashPoint: () => {},
     });
   const first = open();

@@ -153,7 +153,8 @@ export class LocalConsensus implements ConsensusHost {
     const last = this.#contents?.entries.at(-1);
     if (snapshot === undefined || last === undefined || last.index >= snapshot.index) return undefined;
     const { identity, hardState: found } = this.#contents!;
-    const [term, commit] = [Math.max(found.term, snapshot.term), snapshot.index];
+    const term = Math.max(found.term, snapshot.term);
+    const commit = snapshot.index;
     const hardState = { term, vote: term === found.term ? found.vote : 0, commit };
     this.#distrust(wal);
     await this.#bootRecord.remove();
@@ -181,7 +182,13 @@ export class LocalConsensus implements ConsensusHost {
     const status = this.#consensus.status();
     const { role, term, leader, isRecovering, committed, configuration, configurationIndex } = status;
     return {
-      ...{ role, term, leader, isRecovering, committed, configuration, configurationIndex },
+      role,
+      term,
+      leader,
+      isRecovering,
+      committed,
+      configuration,
+      configurationIndex,
       isOutOfSpace: this.#consensus.isOutOfSpace,
       get followers() {
         return status.followers;

@@ -58,8 +58,11 @@ const body = fc.oneof(
   fc.record({ type: fc.constant("readIndexResponse" as const), context: number, index: number }),
   fc.record({ type: fc.constant("recovery" as const), context: number }),
   fc.record({
-    ...{ type: fc.constant("recoveryResponse" as const), context: number },
-    ...{ lastIndex: number, lastTerm: number, match: number },
+    type: fc.constant("recoveryResponse" as const),
+    context: number,
+    lastIndex: number,
+    lastTerm: number,
+    match: number,
   }),
   fc.record({ type: fc.constant("lost" as const), first: number, last: number }),
 );
@@ -73,7 +76,9 @@ const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: fc.constant("removed" as const) }),
   fc.record({ type: fc.constant("askFollowers" as const), request: number }),
   fc.record({
-    ...{ type: fc.constant("followers" as const), request: number, committed: number },
+    type: fc.constant("followers" as const),
+    request: number,
+    committed: number,
     followers: fc.array(fc.record({ member: number, match: number, isActive: fc.boolean() })),
   }),
 );

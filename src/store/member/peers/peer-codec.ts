@@ -34,8 +34,19 @@ export type PeerMessage =
  * older versions computed differently; they differ from ours even when the states are equal.
  */
 const kinds = [
-  ...(["raft", "keepAlive", "keptAlive", "removed", "timeToLive", "retired", "retired", "newRaft"] as const),
-  ...(["state", "diverged", "raftRecovery", "askFollowers", "followers"] as const),
+  "raft",
+  "keepAlive",
+  "keptAlive",
+  "removed",
+  "timeToLive",
+  "retired",
+  "retired",
+  "newRaft",
+  "state",
+  "diverged",
+  "raftRecovery",
+  "askFollowers",
+  "followers",
 ] as const;
 
 const messageTypes = [
@@ -226,7 +237,8 @@ function readMessage(reader: ByteReader): Message {
   switch (type) {
     case "vote": {
       const flags = reader.byte();
-      const [isPreVote, isTransfer] = [(flags & 1) !== 0, (flags & 2) !== 0];
+      const isPreVote = (flags & 1) !== 0;
+      const isTransfer = (flags & 2) !== 0;
       return { type, ...envelope, isPreVote, isTransfer, lastIndex: reader.integer(), lastTerm: reader.integer() };
     }
     case "voteResponse": {
@@ -234,7 +246,9 @@ function readMessage(reader: ByteReader): Message {
       return { type, ...envelope, isPreVote: (flags & 1) !== 0, granted: (flags & 2) !== 0 };
     }
     case "append": {
-      const [previousIndex, previousTerm, commit] = [reader.integer(), reader.integer(), reader.integer()];
+      const previousIndex = reader.integer();
+      const previousTerm = reader.integer();
+      const commit = reader.integer();
       const count = reader.integer();
       const entries: Entry[] = [];
       for (let i = 0; i < count; i++) entries.push(readEntry(reader, previousIndex + 1 + i));
@@ -244,7 +258,8 @@ function readMessage(reader: ByteReader): Message {
       const isRejected = reader.byte() !== 0;
       const index = reader.integer();
       if (!isRejected) return { type, ...envelope, rejected: false, index };
-      const [hintIndex, hintTerm] = [reader.integer(), reader.integer()];
+      const hintIndex = reader.integer();
+      const hintTerm = reader.integer();
       return { type, ...envelope, rejected: true, index, hintIndex, hintTerm };
     }
     case "commit":
@@ -254,7 +269,8 @@ function readMessage(reader: ByteReader): Message {
     case "heartbeatResponse":
       return { type, ...envelope, readRound: reader.integer() };
     case "snapshot": {
-      const [index, term] = [reader.integer(), reader.integer()];
+      const index = reader.integer();
+      const term = reader.integer();
       return { type, ...envelope, snapshot: { index, term, configuration: decodeConfiguration(reader.view()) } };
     }
     case "timeoutNow":
@@ -271,7 +287,9 @@ function readMessage(reader: ByteReader): Message {
     case "recovery":
       return { type, ...envelope, context: reader.integer() };
     case "recoveryResponse": {
-      const [context, lastIndex, lastTerm] = [reader.integer(), reader.integer(), reader.integer()];
+      const context = reader.integer();
+      const lastIndex = reader.integer();
+      const lastTerm = reader.integer();
       return { type, ...envelope, context, lastIndex, lastTerm, match: reader.integer() };
     }
     case "lost":

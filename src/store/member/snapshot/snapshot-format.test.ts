@@ -33,7 +33,8 @@ function read(payloads: readonly Uint8Array[]): SnapshotReader["contents"] {
 }
 
 test("a snapshot whose state has another digest is refused", async () => {
-  const [one, two] = [await payloadsOf(storeWith(1)), await payloadsOf(storeWith(2))];
+  const one = await payloadsOf(storeWith(1));
+  const two = await payloadsOf(storeWith(2));
   expect(read(one)?.store.get("a")?.value).toEqual(Uint8Array.of(1));
   expect(() => read([one[0]!, ...two.slice(1)])).toThrow("digest of the restored state is wrong");
 });

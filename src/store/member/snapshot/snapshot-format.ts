@@ -67,7 +67,10 @@ export async function writeSnapshot(
   const { meta, sessions, picture } = source;
   const { revision, compactRevision, digest: stateDigest, leases } = picture;
   const saved: SavedMeta = {
-    ...{ ...meta, revision, compactRevision, stateDigest },
+    ...meta,
+    revision,
+    compactRevision,
+    stateDigest,
     ...(sessions.length > 0 ? { sessions } : {}),
   };
   const records = new RecordWriter(output);
@@ -169,7 +172,8 @@ export class SnapshotReader {
     const store = this.#store;
     if (store === undefined || this.#isComplete) throw new FormatError("snapshot: out of order");
     if (kind === chunk.end) {
-      const [keys, revision] = [reader.integer(), reader.integer()];
+      const keys = reader.integer();
+      const revision = reader.integer();
       if (keys !== this.#keys || revision !== store.revision) throw new FormatError("snapshot: incomplete");
       const { stateDigest = store.digest } = this.#meta!;
       if (stateDigest !== store.digest) throw new FormatError("snapshot: the digest of the restored state is wrong");

@@ -29,16 +29,19 @@ import { fromPort } from "./thread-messages.ts";
 import type { Port, ThreadCall, ThreadEvent, ThreadMessage, ThreadStatus } from "./thread-messages.ts";
 
 const unknownStatus: ThreadStatus = {
-  ...{
-    role: "follower",
-    term: 0,
-    leader: 0,
-    isRecovering: false,
-    committed: 0,
-    configuration: undefined,
-    configurationIndex: 0,
-  },
-  ...{ followers: undefined, isOutOfSpace: false, isLeader: false, isAlone: false, logBytes: 0, snapshotsTaken: 0 },
+  role: "follower",
+  term: 0,
+  leader: 0,
+  isRecovering: false,
+  committed: 0,
+  configuration: undefined,
+  configurationIndex: 0,
+  followers: undefined,
+  isOutOfSpace: false,
+  isLeader: false,
+  isAlone: false,
+  logBytes: 0,
+  snapshotsTaken: 0,
   acceptedWrites: "all",
 };
 

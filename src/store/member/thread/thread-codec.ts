@@ -54,7 +54,9 @@ export function decodeCommitted(bytes: Uint8Array): readonly CommittedEntry[] {
   const entries: CommittedEntry[] = [];
   while (!reader.isAtEnd) {
     const flags = reader.byte();
-    const [index, term, proposal] = [reader.integer(), reader.integer(), reader.integer()];
+    const index = reader.integer();
+    const term = reader.integer();
+    const proposal = reader.integer();
     const origin = (flags & hasOrigin) === 0 ? undefined : readOrigin(reader);
     const configuration = (flags & hasConfiguration) === 0 ? undefined : decodeConfiguration(reader.view());
     const data = proposal === 0 ? reader.view() : noData;

@@ -181,15 +181,28 @@ export class ThreadServer {
     this.#toldConfiguration = status.configuration;
     const { role, term, leader, isRecovering, committed, configurationIndex, isOutOfSpace } = status;
     const { isLeader, isAlone, acceptedWrites, logBytes } = host;
-    const [events, transfer] = [this.#events, this.#transfer];
+    const events = this.#events;
+    const transfer = this.#transfer;
     this.#events = [];
     this.#transfer = [];
     port.post(
       {
         type: "events",
         status: {
-          ...{ role, term, leader, isRecovering, committed, configuration, configurationIndex, isOutOfSpace },
-          ...{ followers, isLeader, isAlone, acceptedWrites, logBytes, snapshotsTaken: this.#snapshotsTaken },
+          role,
+          term,
+          leader,
+          isRecovering,
+          committed,
+          configuration,
+          configurationIndex,
+          isOutOfSpace,
+          followers,
+          isLeader,
+          isAlone,
+          acceptedWrites,
+          logBytes,
+          snapshotsTaken: this.#snapshotsTaken,
         },
         events,
       },

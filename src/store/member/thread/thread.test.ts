@@ -38,7 +38,10 @@ test("committed entries survive encoding, except for the data of the member's ow
   const origin = fc.record({ member: number, run: number, sequence: number, floor: number });
   const configuration = fc.record({ voters: fc.array(fc.array(fc.nat())), learners: fc.array(fc.nat()) });
   const entry: fc.Arbitrary<CommittedEntry> = fc.record({
-    ...{ index: number, term: number, data, proposal: fc.oneof(fc.constant(0), number) },
+    index: number,
+    term: number,
+    data,
+    proposal: fc.oneof(fc.constant(0), number),
     origin: fc.option(origin, { nil: undefined }),
     configuration: fc.option(configuration, { nil: undefined }),
   });

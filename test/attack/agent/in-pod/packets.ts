@@ -62,7 +62,8 @@ export function synPacket(packet: Packet, ports: { readonly from: number; readon
 
 /** As a router for the prefix 2001:db8::/64 and for all other addresses. */
 export function routerAdvertisement(): Buffer {
-  const [from, to] = [hex("fe800000000000000000000000000001"), hex("ff020000000000000000000000000001")];
+  const from = hex("fe800000000000000000000000000001");
+  const to = hex("ff020000000000000000000000000001");
   const prefix = Buffer.concat([
     Buffer.of(3, 4, 64, 0xc0),
     hex("00000e1000000e1000000000"),

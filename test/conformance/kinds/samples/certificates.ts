@@ -51,8 +51,13 @@ export const certificateSamples: readonly KindSample[] = [
     valid: {
       metadata: { name: "sample" },
       spec: {
-        ...{ signerName, podName: "p", podUID: "1", nodeName: "n", nodeUID: "2" },
-        ...{ serviceAccountName: "s", serviceAccountUID: "3" },
+        signerName,
+        podName: "p",
+        podUID: "1",
+        nodeName: "n",
+        nodeUID: "2",
+        serviceAccountName: "s",
+        serviceAccountUID: "3",
         stubPKCS10Request: (await createKeyRequest("ECDSAP256")).request.toBase64(),
       },
     },

@@ -70,7 +70,8 @@ export function formatIndexes(indexes: Iterable<number>): string {
   const sorted = [...indexes].sort((a, b) => a - b);
   for (let from = 0, to = 0; from < sorted.length; from = to = to + 1) {
     while (sorted[to + 1] === sorted[to]! + 1) to += 1;
-    const [first, last] = [sorted[from]!, sorted[to]!];
+    const first = sorted[from]!;
+    const last = sorted[to]!;
     // Two successive indexes are written as `1,2`, three as `1-3`.
     parts.push(first === last ? `${first}` : last === first + 1 ? `${first},${last}` : `${first}-${last}`);
   }

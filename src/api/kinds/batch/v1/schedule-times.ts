@@ -20,7 +20,8 @@ export function nextTime(schedule: Schedule, timeZone: string | undefined, after
   let timeMs = Math.floor(afterMs / minuteMs) * minuteMs + minuteMs;
   while (timeMs < endMs) {
     const at = wall(timeMs);
-    const [hour, minute] = [at.getUTCHours(), at.getUTCMinutes()];
+    const hour = at.getUTCHours();
+    const minute = at.getUTCMinutes();
     const nextHourMs = (60 - minute) * minuteMs;
     // Skips only to the last hour of the day, because clocks may change before midnight.
     if (!isDayOf(schedule, at))

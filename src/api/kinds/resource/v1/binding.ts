@@ -12,7 +12,8 @@ export function validateBindingConditions(
   path: string,
 ): FieldError[] {
   const { bindingConditions: success = [], bindingFailureConditions: failure = [] } = of;
-  const [successPath, failurePath] = [`${path}.bindingConditions`, `${path}.bindingFailureConditions`];
+  const successPath = `${path}.bindingConditions`;
+  const failurePath = `${path}.bindingFailureConditions`;
   const repeated = (list: readonly string[], where: string) => {
     const isRepeated = repeatsIn(list);
     return list.flatMap((each, index) => (isRepeated(index) ? [duplicate(`${where}[${index}]`, each)] : []));

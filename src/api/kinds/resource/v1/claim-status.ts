@@ -46,7 +46,8 @@ const allocatedIn = ({ status }: ResourceClaim): ReadonlySet<string> =>
 export function dropDeallocated(next: ResourceClaim, old: ResourceClaim): void {
   const devices = next.status?.devices;
   if (!devices) return;
-  const [before, now] = [allocatedIn(old), allocatedIn(next)];
+  const before = allocatedIn(old);
+  const now = allocatedIn(next);
   const kept = devices.filter((each) => !before.has(idOf(each)) || now.has(idOf(each)));
   if (kept.length > 0) next.status!.devices = kept;
   else delete next.status!.devices;

@@ -27,7 +27,8 @@ export const deviceTaintRules = defineResource<DeviceTaintRule>({
   },
   prepareForUpdate(next, old, { nowMs }) {
     separateStatus.prepareForUpdate(next, old);
-    const [taint, before] = [next.spec?.taint, old.spec?.taint];
+    const taint = next.spec?.taint;
+    const before = old.spec?.taint;
     if (!taint) return;
     // Tolerations count their seconds from the time at which the effect began.
     const timeAdded = taint.timeAdded ?? before?.timeAdded;

@@ -91,7 +91,8 @@ function report({ client, warn }: AdmissionRequest, pod: SubjectPod, { modes }: 
     const wrong = violations(pod, level);
     return wrong && `would violate PodSecurity ${levelText(level)}: ${wrong}`;
   };
-  const [warning, audited] = [violationOf(modes.warn), violationOf(modes.audit)];
+  const warning = violationOf(modes.warn);
+  const audited = violationOf(modes.audit);
   if (warning !== undefined) warn(warning);
   if (audited !== undefined) client?.annotate(`${annotationPrefix}audit-violations`, audited);
 }

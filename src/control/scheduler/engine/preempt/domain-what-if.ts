@@ -72,15 +72,19 @@ interface EmptiestDomain {
 const noneEmptiest: EmptiestDomain = { least: 0, at: noDomain, leastElsewhere: 0 };
 
 function emptiestOf({ sums, nodes }: DomainCounts, minDomains: number): EmptiestDomain {
-  let [least, leastElsewhere] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+  let least = Number.POSITIVE_INFINITY;
+  let leastElsewhere = Number.POSITIVE_INFINITY;
   let at = noDomain;
   let domains = 0;
   for (let domain = 0; domain < sums.length; domain++) {
     if (nodes[domain] === 0) continue;
     domains += 1;
     const pods = sums[domain]!;
-    if (pods < least) [least, at, leastElsewhere] = [pods, domain, least];
-    else if (pods < leastElsewhere) leastElsewhere = pods;
+    if (pods < least) {
+      leastElsewhere = least;
+      least = pods;
+      at = domain;
+    } else if (pods < leastElsewhere) leastElsewhere = pods;
   }
   // With fewer domains than `minDomains`, the emptiest counts as having no pods.
   return domains < minDomains || domains === 0 ? noneEmptiest : { least, at, leastElsewhere };

@@ -33,7 +33,8 @@ afterEach(async () => {
 /** Undefined, with a printed reason, where the machine lacks the program or the kernel the feature. */
 async function newFileSystem(make: readonly string[], options: string): Promise<string | undefined> {
   const folder = newFolder();
-  const [image, root] = [join(folder, "image"), join(folder, "root")];
+  const image = join(folder, "image");
+  const root = join(folder, "root");
   fs.mkdirSync(root);
   fs.writeFileSync(image, "");
   fs.truncateSync(image, 320 * mebibyte);
@@ -86,7 +87,8 @@ describe.skipIf(!isRoot)("local volumes", () => {
 
   test("are copied with owners, links, holes and odd names, and no link is followed", async () => {
     const root = newFolder();
-    const [from, to] = [join(root, "from"), join(root, "to")];
+    const from = join(root, "from");
+    const to = join(root, "to");
     fs.mkdirSync(join(from, "sub"), { recursive: true });
     fs.writeFileSync(join(from, "sub/program"), "text");
     fs.chownSync(join(from, "sub/program"), 7, 8);
@@ -125,7 +127,8 @@ describe.skipIf(!isRoot)("local volumes", () => {
 /** Undefined, with a printed reason, where the machine has no free loop device or lacks a program. */
 async function newDisk() {
   const folder = newFolder();
-  const [image, target] = [join(folder, "image"), join(folder, "target")];
+  const image = join(folder, "image");
+  const target = join(folder, "target");
   fs.mkdirSync(target);
   fs.writeFileSync(image, "");
   fs.truncateSync(image, 16 * mebibyte);
@@ -134,7 +137,9 @@ async function newDisk() {
   if (attached?.code !== 0) return void console.log("disks skipped: this machine cannot make a loop device with ext4");
   const device = attached.stdout.trim();
   return {
-    ...{ device, folder, target },
+    device,
+    folder,
+    target,
     mount: (more: Partial<Disk> = {}) =>
       here.mountDisk({ device, fsType: undefined, options: [], mayFormat: true, ...more }, target, signal),
     [Symbol.asyncDispose]: async () => void (await run(["losetup", "--detach", device])),

@@ -93,8 +93,12 @@ function runner(agentCommand: readonly string[]) {
     const signal = AbortSignal.any([limits.signal ?? [], timeout ?? []].flat());
     signal.throwIfAborted();
     const child = Bun.spawn([...agentCommand, "volume", name, JSON.stringify(parameters)], {
-      ...{ stdin: "ignore", stdout: "pipe", stderr: "pipe", env: {} },
-      ...{ signal, killSignal: "SIGKILL" },
+      stdin: "ignore",
+      stdout: "pipe",
+      stderr: "pipe",
+      env: {},
+      signal,
+      killSignal: "SIGKILL",
     });
     const givenUp = new Promise<undefined>((resolve) => {
       signal.addEventListener("abort", () => setTimeout(resolve, killPatienceMs).unref(), { once: true });

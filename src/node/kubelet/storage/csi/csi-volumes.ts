@@ -109,7 +109,9 @@ export class CsiVolumes implements VolumePlugin {
       await this.#publish(plan, record, { publishContext, object, pod: request.pod });
     });
     return {
-      ...{ path: plan.targetPath, readOnly: plan.readOnly, takesGroup: plan.takesGroup },
+      path: plan.targetPath,
+      readOnly: plan.readOnly,
+      takesGroup: plan.takesGroup,
       ...(object?.spec.requiresRepublish ? { refreshAtMs: world.clock.now() + republishMs } : {}),
       usage: async () => (capabilities.has(nodeCapabilities.stats) ? this.#usage(plan) : undefined),
       expand: (volume, { isWithdrawn }) =>
@@ -129,8 +131,13 @@ export class CsiVolumes implements VolumePlugin {
       );
     }
     const record = await this.#records.save({
-      ...{ stagedAt: "", publishedAt: "", ...known, ...name },
-      ...{ driverName: plan.driver, volumeHandle: plan.volumeHandle, nodeName },
+      stagedAt: "",
+      publishedAt: "",
+      ...known,
+      ...name,
+      driverName: plan.driver,
+      volumeHandle: plan.volumeHandle,
+      nodeName,
       attachmentID: plan.needsAttachment ? await attachmentName(plan, nodeName) : "",
       volumeLifecycleMode: persistent ? "Persistent" : "Ephemeral",
     });
@@ -169,8 +176,12 @@ export class CsiVolumes implements VolumePlugin {
     await this.#mount(record, { stagedAt: stagingPath }, async () => {
       await host.storage.makeMountPoint(stagingPath);
       await this.#call(plan.driver, nodeService.stage, {
-        ...{ volumeId: plan.volumeHandle, stagingPath, capability, secrets },
-        ...{ publishContext: entriesOf(publishContext), volumeContext: entriesOf(plan.attributes) },
+        volumeId: plan.volumeHandle,
+        stagingPath,
+        capability,
+        secrets,
+        publishContext: entriesOf(publishContext),
+        volumeContext: entriesOf(plan.attributes),
       });
     });
     this.#staged.add(stagingPath);
@@ -188,8 +199,14 @@ export class CsiVolumes implements VolumePlugin {
       // The driver creates the target itself.
       await host.storage.makeMountPoint(dirname(targetPath));
       await this.#call(plan.driver, nodeService.publish, {
-        ...{ volumeId: plan.volumeHandle, stagingPath, targetPath, capability, readOnly },
-        ...{ publishContext: entriesOf(publishContext), secrets, volumeContext },
+        volumeId: plan.volumeHandle,
+        stagingPath,
+        targetPath,
+        capability,
+        readOnly,
+        publishContext: entriesOf(publishContext),
+        secrets,
+        volumeContext,
       });
     });
   }
@@ -247,8 +264,12 @@ export class CsiVolumes implements VolumePlugin {
     );
     if (!bytes) return undefined;
     return {
-      ...{ device: "", totalBytes: bytes.total, availableBytes: bytes.available, usedBytes: bytes.used },
-      ...{ inodes: inodes?.total ?? 0, inodesFree: inodes?.available ?? 0 },
+      device: "",
+      totalBytes: bytes.total,
+      availableBytes: bytes.available,
+      usedBytes: bytes.used,
+      inodes: inodes?.total ?? 0,
+      inodesFree: inodes?.available ?? 0,
     };
   }
 

@@ -72,8 +72,12 @@ export const nodeService = {
   stage: method(
     "NodeStageVolume",
     message({
-      ...{ volumeId: string(1), publishContext: map(2), stagingPath: string(3) },
-      ...{ capability: capability(4), secrets: map(5), volumeContext: map(6) },
+      volumeId: string(1),
+      publishContext: map(2),
+      stagingPath: string(3),
+      capability: capability(4),
+      secrets: map(5),
+      volumeContext: map(6),
     }),
     Empty,
   ),
@@ -81,8 +85,14 @@ export const nodeService = {
   publish: method(
     "NodePublishVolume",
     message({
-      ...{ volumeId: string(1), publishContext: map(2), stagingPath: string(3), targetPath: string(4) },
-      ...{ capability: capability(5), readOnly: bool(6), secrets: map(7), volumeContext: map(8) },
+      volumeId: string(1),
+      publishContext: map(2),
+      stagingPath: string(3),
+      targetPath: string(4),
+      capability: capability(5),
+      readOnly: bool(6),
+      secrets: map(7),
+      volumeContext: map(8),
     }),
     Empty,
   ),
@@ -95,8 +105,12 @@ export const nodeService = {
   expand: method(
     "NodeExpandVolume",
     message({
-      ...{ volumeId: string(1), volumePath: string(2), capacityRange: nested(3, () => CapacityRange) },
-      ...{ stagingPath: string(4), capability: capability(5), secrets: map(6) },
+      volumeId: string(1),
+      volumePath: string(2),
+      capacityRange: nested(3, () => CapacityRange),
+      stagingPath: string(4),
+      capability: capability(5),
+      secrets: map(6),
     }),
     message({ capacityBytes: int(1) }),
   ),

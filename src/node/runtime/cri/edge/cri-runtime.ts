@@ -100,7 +100,10 @@ class CriRuntime implements Runtime {
     const { world, network } = options;
     this.#connection = new CriConnection(world.clock, options.socketPath);
     this.#state = new CriState({
-      ...{ world, connection: this.#connection, owner: ownerOf(options.directory), listPeriodMs: options.listPeriodMs },
+      world,
+      connection: this.#connection,
+      owner: ownerOf(options.directory),
+      listPeriodMs: options.listPeriodMs,
       onReady: async (sandbox) => (this.#ips.has(sandbox.status.id) ? undefined : this.#connect(sandbox)),
       onGone: (id) => this.#disconnect(id),
     });

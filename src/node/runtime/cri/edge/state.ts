@@ -129,7 +129,8 @@ export class CriState {
       ...differences(this.containers, containers).map(({ status }) => status.sandboxId),
     ]);
     for (const id of this.sandboxes.keys()) if (!sandboxes.has(id)) await onGone(id);
-    [this.sandboxes, this.containers] = [sandboxes, containers];
+    this.sandboxes = sandboxes;
+    this.containers = containers;
     for (const id of this.#stopped) if (containers.get(id)?.status.state !== "running") this.#stopped.delete(id);
     this.#answeredMs = world.clock.monotonicMs();
     this.#setProblem(undefined);

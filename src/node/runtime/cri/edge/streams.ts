@@ -109,7 +109,11 @@ export function bufferedSession(
   exited.catch(() => undefined);
   const nothing = () => undefined;
   return {
-    ...{ stdout: streamOf("stdout"), stderr: streamOf("stderr"), exited, closeStdin: nothing, resize: nothing },
+    stdout: streamOf("stdout"),
+    stderr: streamOf("stderr"),
+    exited,
+    closeStdin: nothing,
+    resize: nothing,
     writeStdin: () => Promise.reject(new Error("the command has no input")),
     close: () => closed.abort(),
   };

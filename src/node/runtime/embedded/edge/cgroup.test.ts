@@ -32,7 +32,9 @@ test("version 2: huge pages are limited when they are reserved, not only when th
   ];
   const settings = v2Settings({ ...none, hugePages }).filter(({ controller }) => controller === "hugetlb");
   expect(settings.map(({ file, value }) => `${file} ${value}`)).toEqual([
-    ...["hugetlb.2MB.max 8388608", "hugetlb.2MB.rsvd.max 8388608"],
-    ...["hugetlb.1GB.max 0", "hugetlb.1GB.rsvd.max 0"],
+    "hugetlb.2MB.max 8388608",
+    "hugetlb.2MB.rsvd.max 8388608",
+    "hugetlb.1GB.max 0",
+    "hugetlb.1GB.rsvd.max 0",
   ]);
 });

@@ -202,8 +202,10 @@ const pidsSettings = (limit: number): readonly CgroupSetting[] =>
 const hugePageSettings = ({ hugePages = [] }: ContainerResources): readonly CgroupSetting[] =>
   hugePages.flatMap(({ pageBytes, bytes }) =>
     ["max", "rsvd.max"].map((each) => ({
-      ...{ controller: "hugetlb", file: `hugetlb.${hugePageName(pageBytes)}.${each}` },
-      ...{ value: String(bytes), optional: true },
+      controller: "hugetlb",
+      file: `hugetlb.${hugePageName(pageBytes)}.${each}`,
+      value: String(bytes),
+      optional: true,
     })),
   );
 

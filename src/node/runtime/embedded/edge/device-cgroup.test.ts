@@ -19,8 +19,12 @@ afterAll(() => {
 test("rules of version 1", () => {
   const disk = { path: "/dev/sda1", mode: S_IFBLK | 0o660, device: (8 << 8) | 1 };
   expect(deviceRules([nullDevice, disk]).map(formatRule)).toEqual([
-    ...["c *:* m", "b *:* m", "c 5:2 rwm", "c 136:* rwm"],
-    ...["c 1:3 rwm", "b 8:1 rwm"],
+    "c *:* m",
+    "b *:* m",
+    "c 5:2 rwm",
+    "c 136:* rwm",
+    "c 1:3 rwm",
+    "b 8:1 rwm",
   ]);
 });
 

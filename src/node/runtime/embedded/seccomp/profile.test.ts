@@ -5,9 +5,15 @@ import { buildProfileFilter } from "./profile-filter.ts";
 import { type ProfileContext, readProfile } from "./profile.ts";
 
 const context: ProfileContext = { architecture: "x64", capabilities: ["CHOWN"], kernel: "6.1.0-28-amd64" };
-const [read, write, socket, mkdir, clone3] = [0, 1, 41, 83, 435];
+const read = 0;
+const write = 1;
+const socket = 41;
+const mkdir = 83;
+const clone3 = 435;
 const x86 = 0x40000003;
-const [EPERM, EACCES, ENOSYS] = [1, 13, 38];
+const EPERM = 1;
+const EACCES = 13;
+const ENOSYS = 38;
 
 const compile = (text: string, more: Partial<ProfileContext> = {}) =>
   buildProfileFilter(readProfile(text, { ...context, ...more }));
@@ -25,7 +31,10 @@ const allowing = (rules: readonly object[], more: object = {}): string => {
   return json({ defaultAction: "SCMP_ACT_ERRNO", syscalls, ...more });
 };
 const argument = (index: number, op: string, value: number | bigint, valueTwo?: bigint) => ({
-  ...{ index, op: `SCMP_CMP_${op}`, value, valueTwo },
+  index,
+  op: `SCMP_CMP_${op}`,
+  value,
+  valueTwo,
 });
 
 describe("a seccomp profile", () => {
@@ -52,8 +61,13 @@ describe("a seccomp profile", () => {
     const half = fc.constantFrom(0n, 1n, 2n, 0x7fffffffn, 0x80000000n, 0xffffffffn);
     const wide = fc.tuple(half, half).map(([high, low]) => (high << 32n) | low);
     const holds: Readonly<Record<string, (actual: bigint, value: bigint, valueTwo: bigint) => boolean>> = {
-      ...{ EQ: (a, b) => a === b, NE: (a, b) => a !== b, MASKED_EQ: (a, mask, b) => (a & mask) === (b & mask) },
-      ...{ LT: (a, b) => a < b, LE: (a, b) => a <= b, GT: (a, b) => a > b, GE: (a, b) => a >= b },
+      EQ: (a, b) => a === b,
+      NE: (a, b) => a !== b,
+      MASKED_EQ: (a, mask, b) => (a & mask) === (b & mask),
+      LT: (a, b) => a < b,
+      LE: (a, b) => a <= b,
+      GT: (a, b) => a > b,
+      GE: (a, b) => a >= b,
     };
     const comparison = fc.tuple(fc.constantFrom(...Object.keys(holds)), wide, wide, wide);
     const property = fc.property(fc.array(comparison, { minLength: 1, maxLength: 3 }), (list) => {
@@ -94,7 +108,8 @@ describe("a seccomp profile", () => {
       EPERM,
       "allow",
     ]);
-    const [socketcall, ipc] = [102, 117];
+    const socketcall = 102;
+    const ipc = 117;
     expect([on32(socketcall, 1), on32(socketcall, 2), on32(ipc, 23), on32(ipc, 0x10000 | 23)]).toEqual([
       EPERM,
       "allow",

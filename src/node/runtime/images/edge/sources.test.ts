@@ -57,7 +57,10 @@ describe.skipIf(process.getuid?.() !== 0)("sources of images", () => {
     const time = { nowMs: Date.now(), validDays: 1 };
     const authority = await createAuthority({ commonName: "registry", ...time });
     const { certificate: cert, key } = await issueCertificate(authority, {
-      ...{ commonName: "both", ipAddresses: ["127.0.0.1"], usages: ["server", "client"], ...time },
+      commonName: "both",
+      ipAddresses: ["127.0.0.1"],
+      usages: ["server", "client"],
+      ...time,
     });
     const ca = authority.certificate;
     using open = fakeRegistry(content, { cert, key });

@@ -170,7 +170,8 @@ class LayerWriter {
 }
 
 function whiteOut(path: string): void {
-  const [parent, name] = [posix.dirname(path), posix.basename(path)];
+  const parent = posix.dirname(path);
+  const name = posix.basename(path);
   if (name === opaqueMarker) return makeOpaque(parent);
   // Metadata of AUFS, which other file systems do not use.
   if (name.startsWith(".wh..wh.")) return;

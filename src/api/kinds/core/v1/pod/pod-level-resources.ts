@@ -12,7 +12,8 @@ const isCompute = (name: string): boolean => name === "cpu" || name === "memory"
 export function defaultPodLevelResources(spec: PodSpec): void {
   if (!hasPodLevelResources(spec)) return;
   const resources = spec.resources!;
-  const [requests, limits] = [{ ...resources.requests }, { ...resources.limits }];
+  const requests = { ...resources.requests };
+  const limits = { ...resources.limits };
   const sums = aggregateResources(spec, (container) => container.resources?.limits);
   for (const [name, sum] of sums) {
     if (isHugePages(name) && requests[name] === undefined) limits[name] ??= formatQuantity(sum);
@@ -22,7 +23,8 @@ export function defaultPodLevelResources(spec: PodSpec): void {
     if (isCompute(name) || isHugePages(name)) requests[name] ??= limit;
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])];
   for (const [name, text] of Object.entries(requests)) {
-    const [request, sum] = [tryParseQuantity(text), sums.get(name)];
+    const request = tryParseQuantity(text);
+    const sum = sums.get(name);
     if (!request || !sum || containers.some((each) => each.resources?.limits?.[name] === undefined)) continue;
     limits[name] ??= compareQuantities(request, sum) > 0 ? text : formatQuantity(sum);
   }

@@ -9,7 +9,8 @@ import { isSidecar } from "./sidecar.ts";
 const lists = ["containers", "initContainers"] as const;
 
 export function validateResize(next: Pod, old: Pod): FieldError[] {
-  const [after, before] = [next.spec!, old.spec!];
+  const after = next.spec!;
+  const before = old.spec!;
   if (isMirrorPod(old)) return [forbiddenField("", "static pods cannot be resized")];
   if (before.os?.name === "windows") return [forbiddenField("", "windows pods cannot be resized")];
   const errors = lists.flatMap((list) => validateSameNames(after[list] ?? [], before[list] ?? [], list));
@@ -22,7 +23,8 @@ export function validateResize(next: Pod, old: Pod): FieldError[] {
   for (const list of lists) {
     for (const [index, container] of (after[list] ?? []).entries()) {
       const validate = list === "containers" ? validateAppContainer : validateInitContainer;
-      const [was, path] = [before[list]![index]!, `spec.${list}[${index}]`];
+      const was = before[list]![index]!;
+      const path = `spec.${list}[${index}]`;
       errors.push(...validateNoneRemoved(container.resources, was.resources, `${path}.resources`, "resource"));
       errors.push(...validate(container, was, path));
     }

@@ -416,7 +416,10 @@ describe("resources", () => {
     const text = await output({
       command: perl(read),
       mounts: ["/usr", "/lib", "/lib64"].map((path) => ({
-        ...{ hostPath: path, containerPath: path, readOnly: true, propagation: "private" as const },
+        hostPath: path,
+        containerPath: path,
+        readOnly: true,
+        propagation: "private" as const,
       })),
       security: { seccomp: "unconfined" },
     });

@@ -212,7 +212,8 @@ describe("without agent and shim", () => {
 
 describe("one pod does not disturb another", () => {
   check("a killed pause process takes its sandbox along, and says so", async ({ runtime, run }) => {
-    const [victim, other] = [await run(), await run()];
+    const victim = await run();
+    const other = await run();
     await kill(readJson(pauseRecordPath(paths, victim.id)));
     expect((await untilExited(runtime, victim.containerId)).exitCode).toBe(137);
     await until(async () => (await runtime.listSandboxes()).find(({ id }) => id === victim.id)?.state === "notReady");

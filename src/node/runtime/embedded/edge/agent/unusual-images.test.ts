@@ -47,7 +47,8 @@ async function imageOf(layers: readonly Bytes[], config: object = {}): Promise<s
 const shell = (script: string) => ["sh", "-c", script];
 
 check("a layer may appear twice", async ({ output }) => {
-  const [a, b] = [tarOf("echo a > file"), tarOf("echo b > file")];
+  const a = tarOf("echo a > file");
+  const b = tarOf("echo b > file");
   expect(await output({ image: await imageOf([a, b, a]), command: ["cat", "/file"] })).toBe("a\n");
 });
 

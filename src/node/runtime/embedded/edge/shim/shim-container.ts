@@ -218,7 +218,11 @@ export class ShimContainer {
       const mayMakeDevices = isConfined && tun.length > 0;
       const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, mayMakeDevices, gate: gate?.child };
       const monitor = await Monitor.start({
-        ...{ paths: this.#context.config, container: this.record, pause, pidNamespace, streams: stdio },
+        paths: this.#context.config,
+        container: this.record,
+        pause,
+        pidNamespace,
+        streams: stdio,
         program: this.#context.openProgram("monitor"),
         cloneFlags: users ? CLONE.NEWNS : this.#ownNamespaces(),
         steps: (statusFd, pidFile) => planContainer({ ...plan, statusFd, users: users && { ...users, pidFile } }),
@@ -294,7 +298,10 @@ export class ShimContainer {
       upperDirectory: `${own}/upper`,
       workDirectory: `${own}/work`,
       rootDirectory: `${own}/root`,
-      ...{ security, mounts, devices, cgroups },
+      security,
+      mounts,
+      devices,
+      cgroups,
       imageMounts: this.record.imageMounts,
       rootChanges: this.record.rootChanges,
       workingDirectoryTarget: mountPoints(paths, (path) => root.resolve(path)).get(workingDirectory)!,
