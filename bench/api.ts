@@ -8,14 +8,14 @@ import { writeFileSync } from "node:fs";
 import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import { Agent, request as requestHttps } from "node:https";
 import { join } from "node:path";
-import { openAuditLog } from "../src/apiserver/index.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { quantile } from "../src/lab/bench/figures.ts";
-import { listenLocally, testPki, type TestPki } from "../test/integration/apiserver/certificates.ts";
-import { configMaps, mergePatch, pod, pods, serviceAccount } from "../test/integration/apiserver/fixtures.ts";
-import { admin, startServer, type TestServer } from "../test/integration/apiserver/harness.ts";
-import { webhook } from "../test/integration/apiserver/webhook-server.ts";
-import { removeTestFolders, testFolder } from "../test/support/test-folder.ts";
+import { openAuditLog } from "#apiserver/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { listenLocally, testPki, type TestPki } from "#test/integration/apiserver/certificates.ts";
+import { configMaps, mergePatch, pod, pods, serviceAccount } from "#test/integration/apiserver/fixtures.ts";
+import { admin, startServer, type TestServer } from "#test/integration/apiserver/harness.ts";
+import { webhook } from "#test/integration/apiserver/webhook-server.ts";
+import { removeTestFolders, testFolder } from "#test/support/test-folder.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 
 /** Sends one request and reads the whole response. Rejects if the code is unexpected. */

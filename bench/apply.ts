@@ -12,9 +12,9 @@ import {
   managedFieldsText,
   ownersAfterUpdate,
   ownersBefore,
-} from "../src/api/index.ts";
-import { cloneJson } from "../src/lib/base/index.ts";
-import { pod } from "../test/integration/apiserver/fixtures.ts";
+} from "#api/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { pod } from "#test/integration/apiserver/fixtures.ts";
 
 const definition = findResource({ group: "", version: "v1", plural: "pods" })!;
 const requested = applyVersionOf(definition, "");

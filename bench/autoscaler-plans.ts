@@ -4,13 +4,13 @@
  *
  *   bun bench/autoscaler-plans.ts [-o json] [--days 5]
  */
-import { resourceReferences } from "../src/api/client/index.ts";
-import { findCondition } from "../src/api/index.ts";
-import { planScaling } from "../src/control/autoscaler/index.ts";
-import { simulateDay } from "../test/autoscaler/day.ts";
-import { factsOf, node, pod, pool } from "../test/autoscaler/objects.ts";
-import { newDeployment, playKubelet, startCluster } from "../test/integration/controllers/cluster.ts";
-import { exposeWeb } from "../test/integration/controllers/traffic.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { findCondition } from "#api/index.ts";
+import { planScaling } from "#control/autoscaler/index.ts";
+import { simulateDay } from "#test/autoscaler/day.ts";
+import { factsOf, node, pod, pool } from "#test/autoscaler/objects.ts";
+import { newDeployment, playKubelet, startCluster } from "#test/integration/controllers/cluster.ts";
+import { exposeWeb } from "#test/integration/controllers/traffic.ts";
 import { printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 

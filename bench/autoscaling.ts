@@ -4,13 +4,13 @@
  *
  *   bun bench/autoscaling.ts [-o json] [--rate 1000] [--seconds 30]        needs root and iproute2
  */
-import { createInformerSet, resourceReferences } from "../src/api/client/index.ts";
-import { isConditionTrue } from "../src/api/index.ts";
-import { sparkline } from "../src/cli/output/sparkline.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { buildSelf } from "../test/e2e/images.ts";
-import { Cluster } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { isConditionTrue } from "#api/index.ts";
+import { sparkline } from "#cli/output/sparkline.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { buildSelf } from "#test/e2e/images.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { isJson, numberFlag } from "./support/flags.ts";
 

@@ -4,11 +4,11 @@
  *
  *   bun bench/custom-resources.ts [-o json] [--definitions N]        needs root; runs in a network namespace of its own
  */
-import { type Client, discoverResources, resourceReferences } from "../src/api/client/index.ts";
-import type { KubeObject } from "../src/api/index.ts";
-import type { CustomResourceDefinition, JSONSchemaProps } from "../src/api/types/apiextensions.v1.ts";
-import { inParallel } from "../src/lab/bench/in-parallel.ts";
-import { Cluster } from "../test/support/cluster.ts";
+import { type Client, discoverResources, resourceReferences } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
+import { inParallel } from "#lab/bench/in-parallel.ts";
+import { Cluster } from "#test/support/cluster.ts";
 import { clientOf, cpuSeconds, enterOwnNetwork, memoryMegabytes, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 

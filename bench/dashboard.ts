@@ -7,14 +7,14 @@
  * `--replacements` is the number of pods a second that are deleted and created anew. Each makes four changes.
  */
 import { loadavg } from "node:os";
-import { ensureTool } from "../scripts/tools.ts";
-import { resourceReferences } from "../src/api/client/index.ts";
-import { startHollowNodes } from "../src/lab/hollow/index.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { startCommand, visit } from "../test/e2e/dashboard/sample.ts";
-import { launchBrowser, type Page } from "../test/support/browser.ts";
-import { Cluster } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { startHollowNodes } from "#lab/hollow/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { startCommand, visit } from "#test/e2e/dashboard/sample.ts";
+import { launchBrowser, type Page } from "#test/support/browser.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeAll } from "./support/timing.ts";

@@ -7,17 +7,17 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Service } from "../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../src/api/types/discovery.v1.ts";
-import { quantile } from "../src/lab/bench/figures.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { setNetworkNamespace } from "../src/lib/linux/edge/index.ts";
-import { RouteSocket } from "../src/lib/netlink/index.ts";
-import { createDns } from "../src/node/dns/edge/index.ts";
-import { encodeQuery, recordTypes, responseCodeOf } from "../src/node/dns/wire.ts";
-import { MemoryInformer } from "../test/netns/memory-informer.ts";
-import { isRoot, TestNamespace } from "../test/netns/netns.ts";
-import { service } from "../test/netns/objects.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { setNetworkNamespace } from "#lib/linux/io.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
+import { createDns } from "#node/dns/index.ts";
+import { encodeQuery, recordTypes, responseCodeOf } from "#node/dns/wire.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { isRoot, TestNamespace } from "#test/netns/netns.ts";
+import { service } from "#test/netns/objects.ts";
 import { cpuSeconds } from "./support/agent.ts";
 import { isJson, numberFlag } from "./support/flags.ts";
 

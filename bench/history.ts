@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { HistoryRecorder, openArchive } from "../src/store/history/index.ts";
-import { createFileDisk, openMember } from "../src/store/member/index.ts";
-import { pod, pods, serviceAccount } from "../test/integration/apiserver/fixtures.ts";
-import { startServer, type TestServer } from "../test/integration/apiserver/harness.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { HistoryRecorder, openArchive } from "#store/history/index.ts";
+import { createFileDisk, openMember } from "#store/member/index.ts";
+import { pod, pods, serviceAccount } from "#test/integration/apiserver/fixtures.ts";
+import { startServer, type TestServer } from "#test/integration/apiserver/harness.ts";
 
 const { values } = parseArgs({
   options: {

@@ -6,13 +6,13 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { ensureTool } from "../scripts/tools.ts";
-import { kill } from "../src/lib/linux/edge/index.ts";
-import { signals } from "../src/lib/linux/index.ts";
-import { busyboxImage, importBusybox } from "../test/e2e/images.ts";
-import * as node from "../test/e2e/node-facts.ts";
-import { Cluster } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { kill } from "#lib/linux/io.ts";
+import { signals } from "#lib/linux/index.ts";
+import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
+import * as node from "#test/e2e/node-facts.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { timeAll } from "./support/timing.ts";

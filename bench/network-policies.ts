@@ -6,17 +6,17 @@
  *   bun bench/network-policies.ts [-o json] [--policies 1000] [--pods 10000] [--changes 200]
  */
 import { closeSync, openSync } from "node:fs";
-import { type Client, resourceReferences } from "../src/api/client/index.ts";
-import type { NetworkPolicy, NetworkPolicySpec } from "../src/api/types/networking.v1.ts";
-import { quantile } from "../src/lab/bench/figures.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { inNetworkNamespace, setNetworkNamespace } from "../src/lib/linux/edge/index.ts";
-import { createPodNetwork } from "../src/node/network/edge/index.ts";
-import { NftPolicyTable } from "../src/node/policy/edge/index.ts";
-import { PolicyPlanner } from "../src/node/policy/planner.ts";
-import { Cluster } from "../test/support/cluster.ts";
-import { testFolder } from "../test/support/test-folder.ts";
-import { TestNamespace, timeConnects, UdpSocket } from "../test/netns/netns.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { inNetworkNamespace, setNetworkNamespace } from "#lib/linux/io.ts";
+import { createPodNetwork } from "#node/network/io.ts";
+import { NftPolicyTable } from "#node/policy/io.ts";
+import { PolicyPlanner } from "#node/policy/planner.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { TestNamespace, timeConnects, UdpSocket } from "#test/netns/netns.ts";
 import { clientOf, enterOwnNetwork, printFigures } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { buildImage, networkOf, startPod } from "./support/pods.ts";

@@ -6,13 +6,13 @@
  */
 import { readFileSync } from "node:fs";
 import { loadavg } from "node:os";
-import { type Client, type ResourceReference, resourceReferences as resources } from "../src/api/client/index.ts";
-import { gatewayResources, type KubeObject } from "../src/api/index.ts";
-import { quantile } from "../src/lab/bench/figures.ts";
-import { inNetworkNamespace } from "../src/lib/linux/edge/index.ts";
-import { UdpSocket } from "../test/netns/netns.ts";
-import { Cluster } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { type Client, type ResourceReference, resourceReferences as resources } from "#api/client/index.ts";
+import { gatewayResources, type KubeObject } from "#api/index.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { inNetworkNamespace } from "#lib/linux/io.ts";
+import { UdpSocket } from "#test/netns/netns.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { clientOf, cpuSeconds, enterOwnNetwork, memoryMegabytes, printFigures, processesOf } from "./support/agent.ts";
 import { numberFlag } from "./support/flags.ts";
 import { buildImage, networkOf, startPod } from "./support/pods.ts";

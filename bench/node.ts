@@ -6,11 +6,11 @@
  *   bun bench/node.ts [-o json] [--quick]        needs root; runs in a network namespace of its own
  */
 import { statSync } from "node:fs";
-import { type Client, resourceReferences } from "../src/api/client/index.ts";
-import type { Pod } from "../src/api/types/core.v1.ts";
-import { quantile } from "../src/lab/bench/figures.ts";
-import { agentPath, Cluster, run } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { agentPath, Cluster, run } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { clientOf, cpuSeconds, enterOwnNetwork, printFigures, memoryMegabytes } from "./support/agent.ts";
 import { timeMs } from "./support/timing.ts";
 

@@ -10,13 +10,13 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { mustRun, run } from "../scripts/run.ts";
-import { ensureTool } from "../scripts/tools.ts";
-import type { Pod } from "../src/api/types/core.v1.ts";
-import { busyboxImage, busyboxTar, importBusybox } from "../test/e2e/images.ts";
-import * as node from "../test/e2e/node-facts.ts";
-import { Cluster } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import { mustRun, run } from "#scripts/run.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { busyboxImage, busyboxTar, importBusybox } from "#test/e2e/images.ts";
+import * as node from "#test/e2e/node-facts.ts";
+import { Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { enterOwnNetwork, memoryMegabytes, printFigures, processesOf } from "./support/agent.ts";
 import { faults, FaultyRegistry } from "./support/faulty-registry.ts";
 import { numberFlag } from "./support/flags.ts";

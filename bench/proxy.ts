@@ -6,17 +6,17 @@
 import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Service } from "../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../src/api/types/discovery.v1.ts";
-import { quantile } from "../src/lab/bench/figures.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { setNetworkNamespace } from "../src/lib/linux/edge/index.ts";
-import { createPodNetwork } from "../src/node/network/edge/index.ts";
-import { createDataplanes } from "../src/node/proxy/edge/index.ts";
-import { createProxy } from "../src/node/proxy/index.ts";
-import { MemoryInformer } from "../test/netns/memory-informer.ts";
-import { isRoot, TestNamespace, timeConnects } from "../test/netns/netns.ts";
-import { service, slice, testNode } from "../test/netns/objects.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { setNetworkNamespace } from "#lib/linux/io.ts";
+import { createPodNetwork } from "#node/network/io.ts";
+import { createDataplanes } from "#node/proxy/io.ts";
+import { createProxy } from "#node/proxy/index.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { isRoot, TestNamespace, timeConnects } from "#test/netns/netns.ts";
+import { service, slice, testNode } from "#test/netns/objects.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 
 interface Figures {

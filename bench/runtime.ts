@@ -4,10 +4,10 @@
  */
 import { mkdtempSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { quantile, round } from "../src/lab/bench/figures.ts";
-import { containerConfig, finish, followUntil, sandboxConfig } from "../test/conformance/runtime/contract.ts";
-import { createEmbeddedHarness, testImage } from "../test/conformance/runtime/embedded-harness.ts";
-import { createBusyboxRoot, findProgram } from "../test/conformance/runtime/packages.ts";
+import { quantile, round } from "#lab/bench/figures.ts";
+import { containerConfig, finish, followUntil, sandboxConfig } from "#test/conformance/runtime/contract.ts";
+import { createEmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
+import { createBusyboxRoot, findProgram } from "#test/conformance/runtime/packages.ts";
 import { pssKilobytes } from "./support/agent.ts";
 
 const serialPods = 40;

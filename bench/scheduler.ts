@@ -5,12 +5,12 @@
  *   bun bench/scheduler.ts [--nodes 500,5000,15000] [--only PodAffinity] [-o json]
  */
 import { parseArgs } from "node:util";
-import type { PersistentVolume, PersistentVolumeClaim, Pod, PodSpec } from "../src/api/types/core.v1.ts";
-import { evicted } from "../src/control/scheduler/preemption/evict.ts";
-import type { PodInfo } from "../src/control/scheduler/state/pod-template.ts";
-import { WorkloadSelectors } from "../src/control/scheduler/state/workload-selectors.ts";
-import { noStorage, testState } from "../src/control/scheduler/test-objects.ts";
-import { csiNodeOf, nodeOf, podOf, storageOf } from "../src/lab/bench/scheduler/objects.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod, PodSpec } from "#api/types/core.v1.ts";
+import { evicted } from "#control/scheduler/preemption/evict.ts";
+import type { PodInfo } from "#control/scheduler/state/pod-template.ts";
+import { WorkloadSelectors } from "#control/scheduler/state/workload-selectors.ts";
+import { noStorage, testState } from "#control/scheduler/test-objects.ts";
+import { csiNodeOf, nodeOf, podOf, storageOf } from "#lab/bench/scheduler/objects.ts";
 import {
   before,
   type Group,
@@ -22,9 +22,9 @@ import {
   test,
   type Workload,
   zoneKey,
-} from "../src/lab/bench/scheduler/workload.ts";
-import { workloads } from "../src/lab/bench/scheduler/workloads.ts";
-import { nodeObject } from "../src/lab/hollow/index.ts";
+} from "#lab/bench/scheduler/workload.ts";
+import { workloads } from "#lab/bench/scheduler/workloads.ts";
+import { nodeObject } from "#lab/hollow/index.ts";
 
 interface Result {
   readonly workload: string;

@@ -16,7 +16,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { runStore } from "../src/lab/bench/index.ts";
+import { runStore } from "#lab/bench/index.ts";
 import { startEtcd, startKubun, world } from "./store/clusters.ts";
 import type { StartCluster } from "./store/clusters.ts";
 import { measureFailover } from "./store/failover.ts";

@@ -8,9 +8,9 @@
  */
 import { Resolver } from "node:dns/promises";
 import { loadavg } from "node:os";
-import type { Pod, Service } from "../src/api/types/core.v1.ts";
-import { run } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import { run } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { enterOwnNetwork } from "./support/agent.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { networkOf } from "./support/pods.ts";

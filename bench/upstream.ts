@@ -8,7 +8,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, release, totalmem } from "node:os";
-import { mustRun } from "../scripts/run.ts";
+import { mustRun } from "#scripts/run.ts";
 import { drawChart } from "./upstream/chart.ts";
 import { runIsolated } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/programs.ts";

@@ -6,8 +6,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { findType, type StructType } from "../src/api/schema/index.ts";
-import { typeNames } from "../src/api/schema/type-data.ts";
+import { findType, type StructType } from "#api/schema/index.ts";
+import { typeNames } from "#api/schema/type-data.ts";
 
 const MODELS = fileURLToPath(new URL("gen/models", import.meta.resolve("@kubernetes/client-node")));
 const OUTPUT = join(import.meta.dir, "../src/api/data/descriptions.generated.txt");

@@ -41,9 +41,9 @@ async function compile(path: string, flags: readonly string[]): Promise<void> {
     `--outfile=${path}`,
     "cmd/agent/main.ts",
     // Each thread needs its own entry file, see startThread.
-    "src/store/member/edge/consensus-worker.ts",
+    "src/store/member/thread/consensus-worker.ts",
     "src/store/history/archive/worker.ts",
-    "src/apiserver/edge/helper-worker.ts",
+    "src/apiserver/large/helper-worker.ts",
   ]);
   const megabytes = (statSync(path).size / 1e6).toFixed(1);
   console.log(`${path}: ${megabytes} MB in ${((performance.now() - started) / 1000).toFixed(1)} s`);

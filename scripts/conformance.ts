@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
-import type { IpFamily } from "../src/lib/base/index.ts";
+import type { IpFamily } from "#lib/base/index.ts";
 import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
 import { commonPrograms, ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";

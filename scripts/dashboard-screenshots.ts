@@ -6,8 +6,8 @@
  */
 import { enterOwnNetwork } from "../bench/support/agent.ts";
 import { numberFlag } from "../bench/support/flags.ts";
-import { goTo, startCommand, startShop, visit } from "../test/e2e/dashboard/sample.ts";
-import { launchBrowser } from "../test/support/browser.ts";
+import { goTo, startCommand, startShop, visit } from "#test/e2e/dashboard/sample.ts";
+import { launchBrowser } from "#test/support/browser.ts";
 import { ensureTool } from "./tools.ts";
 
 const [chromium, kubectl] = await Promise.all([ensureTool("chromium"), ensureTool("kubectl"), ensureTool("busybox")]);

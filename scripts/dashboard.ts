@@ -1,8 +1,8 @@
 /** Bundles src/dashboard for browsers. scripts/sites.ts puts the result into the binary. */
 import { basename, dirname, resolve } from "node:path";
 import type { BuildConfig, BunPlugin } from "bun";
-import { logoSvg } from "../src/dashboard/model/logo.ts";
-import type { Site } from "../src/lib/sites/index.ts";
+import { logoSvg } from "#dashboard/model/logo.ts";
+import type { Site } from "#lib/sites/index.ts";
 
 const sources = resolve(import.meta.dir, "../src");
 const assets = "/ui/assets/";

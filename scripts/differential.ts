@@ -6,8 +6,8 @@
  */
 import { parseArgs } from "node:util";
 import fc from "fast-check";
-import { compare } from "../test/scheduler/compare.ts";
-import { randomCase } from "../test/scheduler/random-cluster.ts";
+import { compare } from "#test/scheduler/compare.ts";
+import { randomCase } from "#test/scheduler/random-cluster.ts";
 
 /** Clusters with the same seed. */
 const clustersPerRound = 1_000;

@@ -8,8 +8,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
-import type { CustomResourceDefinition } from "../src/api/types/apiextensions.v1.ts";
-import { equalJson } from "../src/lib/base/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
 
 const module = "sigs.k8s.io/gateway-api@v1.4.1";
 const plurals = ["gatewayclasses", "gateways", "httproutes", "grpcroutes", "referencegrants"];

@@ -5,7 +5,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kubernetesRelease, kubernetesTag } from "../src/api/release.ts";
+import { kubernetesRelease, kubernetesTag } from "#api/release.ts";
 import { readFacts } from "./upstream/facts.ts";
 import { downloadModules } from "./upstream/modules.ts";
 import { generateTypeData } from "./upstream/type-data.ts";

@@ -1,5 +1,5 @@
 /** Switches the loopback device on, which is off in a new network namespace. */
-import { RouteSocket } from "../src/lib/netlink/index.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
 
 export function bringLoopbackUp(): void {
   using route = new RouteSocket();

@@ -6,7 +6,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ContractOutcome } from "../test/conformance/runtime/contract.ts";
+import type { ContractOutcome } from "#test/conformance/runtime/contract.ts";
 import { run } from "./run.ts";
 
 const page = "docs/runtimes.md";

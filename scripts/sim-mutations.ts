@@ -5,9 +5,9 @@
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { SeedResult } from "../src/lab/sim/index.ts";
-import { mutate, mutations } from "../test/sim/mutations.ts";
-import type { Mutation } from "../test/sim/mutations.ts";
+import type { SeedResult } from "#lab/sim/index.ts";
+import { mutate, mutations } from "#test/sim/mutations.ts";
+import type { Mutation } from "#test/sim/mutations.ts";
 
 const seedsMax = Number(process.env["SEEDS"] ?? 1_000);
 const wanted = process.argv[2] ?? "";

@@ -5,8 +5,8 @@
  *   bun scripts/sites.ts [names]
  */
 import { join } from "node:path";
-import { writeSite } from "../src/lib/sites/edge.ts";
-import type { Site } from "../src/lib/sites/index.ts";
+import { writeSite } from "#lib/sites/io.ts";
+import type { Site } from "#lib/sites/index.ts";
 import { buildDashboard } from "./dashboard.ts";
 import { buildDocs } from "./docs/site.ts";
 

@@ -3,16 +3,16 @@
  * devices in use, and why it found none. Ours finds the same. The recordings are made by `test/clients/allocation-recorder`.
  */
 import { expect, test } from "bun:test";
-import type { Node } from "../src/api/types/core.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type {
   AllocationResult,
   DeviceClass,
   DeviceRequestAllocationResult,
   ResourceClaim,
   ResourceSlice,
-} from "../src/api/types/resource.v1.ts";
-import { allocate } from "../src/control/scheduler/devices/allocator.ts";
-import { testClaim, testDevices } from "../src/control/scheduler/devices/test-devices.ts";
+} from "#api/types/resource.v1.ts";
+import { allocate } from "#control/scheduler/devices/allocator.ts";
+import { testClaim, testDevices } from "#control/scheduler/devices/test-devices.ts";
 import classes from "./testdata/devices/classes.json";
 import text from "./testdata/devices/upstream.jsonl" with { type: "text" };
 

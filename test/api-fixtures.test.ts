@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { decodeBody, encodeBody, typeOfKind } from "../src/api/index.ts";
+import { decodeBody, encodeBody, typeOfKind } from "#api/index.ts";
 
 const folder = process.env["KUBUN_FIXTURES"] ?? "";
 if (!existsSync(folder)) console.log("skipped: `npm run upstream` runs this test with upstream's API samples");

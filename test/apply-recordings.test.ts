@@ -16,7 +16,7 @@ import {
   typeOfKind,
   type ApiError,
   type KubeObject,
-} from "../src/api/index.ts";
+} from "#api/index.ts";
 import text from "./testdata/apply/upstream.jsonl" with { type: "text" };
 
 interface Recording {

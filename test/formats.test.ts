@@ -2,17 +2,17 @@
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kubernetesVersion } from "../src/app/index.ts";
-import { readNodeFile } from "../src/app/config/node-file.ts";
-import { versionObstacle } from "../src/app/upgrade/binaries.ts";
-import { readState } from "../src/app/upgrade/state.ts";
-import { decodeRecords, ringKey } from "../src/apiserver/encryption/key-records.ts";
-import { createSystemWorld } from "../src/lib/base/edge.ts";
-import { cidrOf, formats } from "../src/lib/base/index.ts";
-import { AddressPool } from "../src/node/network/edge/pool.ts";
-import { ImageStore } from "../src/node/runtime/images/edge/store.ts";
-import { clusterPaths, decodeRecord, encodeRecord } from "../src/store/cluster/index.ts";
-import type { KeyValue } from "../src/store/mvcc/index.ts";
+import { kubernetesVersion } from "#app/index.ts";
+import { readNodeFile } from "#app/config/node-file.ts";
+import { versionObstacle } from "#app/upgrade/binaries.ts";
+import { readState } from "#app/upgrade/state.ts";
+import { decodeRecords, ringKey } from "#apiserver/encryption/key-records.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { cidrOf, formats } from "#lib/base/index.ts";
+import { AddressPool } from "#node/network/pool.ts";
+import { ImageStore } from "#node/runtime/images/store.ts";
+import { clusterPaths, decodeRecord, encodeRecord } from "#store/cluster/index.ts";
+import type { KeyValue } from "#store/mvcc/index.ts";
 import { testFolder } from "./support/test-folder.ts";
 
 test("docs/upgrade.md lists every format with its versions", () => {

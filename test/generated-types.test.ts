@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateTypes } from "../scripts/upstream/types.ts";
+import { generateTypes } from "#scripts/upstream/types.ts";
 
 test("src/api/types follows from the type data", () => {
   const dir = join(import.meta.dir, "../src/api/types");

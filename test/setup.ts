@@ -1,7 +1,7 @@
 /** Runs before all tests (`bunfig.toml`). */
 import { afterAll } from "bun:test";
 import fc from "fast-check";
-import { freezeShared } from "../src/lib/base/index.ts";
+import { freezeShared } from "#lib/base/index.ts";
 import { removeTestFolders } from "./support/test-folder.ts";
 
 freezeShared();

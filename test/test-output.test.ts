@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { run } from "../scripts/run.ts";
-import { readCounts, readFailures } from "../scripts/test-output.ts";
+import { run } from "#scripts/run.ts";
+import { readCounts, readFailures } from "#scripts/test-output.ts";
 
 const sample = `import { expect, test } from "bun:test";
 test("passes", () => {});

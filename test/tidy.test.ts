@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { Glob } from "bun";
 import { exists } from "node:fs/promises";
 import { posix } from "node:path";
+import { imports as subpathImports } from "../package.json";
 
 /** All folders of src, and the folders that each may import besides itself. A row may only name rows above it. */
 const layers: Record<string, readonly string[]> = {
@@ -111,25 +112,63 @@ const layers: Record<string, readonly string[]> = {
 };
 
 /**
- * Globs of edge files, below src/. Only these may use the system's clock, random numbers, disk, sockets and processes.
+ * The files with I/O, as globs below src/. Only these may use the system's clock, random numbers, disk, sockets and
+ * processes. All other files also run in the simulator, and on Deno and Node.
  */
-const edges: readonly string[] = [
-  "**/edge/**",
-  "api/client/edge.ts",
+const filesWithIo: readonly string[] = [
+  "api/client/{index,io}.ts",
+  "apiserver/audit/open.ts",
+  "apiserver/authn/token-signature.ts",
+  "apiserver/discovery/storage-version-hash.ts",
+  "apiserver/encryption/{ciphers,key-exchange}.ts",
+  "apiserver/gzip.ts",
+  "apiserver/large/{helper-thread,helper-worker}.ts",
+  "apiserver/listener/{front,listen}.ts",
+  "apiserver/outbound/{http-transport,http-upgrade,kubelet-connector}.ts",
   "app/**",
   "cli/**",
+  "control/autoscaler/providers/**",
   "dashboard/browser/**",
+  "lab/bench/{control-plane,store,usage}.ts",
   "lab/chaos/**",
-  "lab/sim/{edge,run}.ts",
-  "lib/base/{crc32,edge,reopen-listener}.ts",
+  "lab/sim/{run,simulate}.ts",
+  "lib/base/{crc32,io,reopen-listener}.ts",
+  "lib/grpc/sockets/**",
+  "lib/http/sockets/**",
+  "lib/linux/**",
+  "lib/log-file/**",
   "lib/netlink/**",
   "lib/pki/**",
-  "lib/sites/edge.ts",
-  "node/images/edge.ts",
+  "lib/sites/io.ts",
+  "node/announcer/neighbour-device.ts",
+  "node/dns/{dns,tcp-listener,udp-listener,upstream}.ts",
+  "node/images/io.ts",
+  "node/kubelet/linux/**",
+  "node/kubelet/server/{https-server,peer,pods-socket}.ts",
+  "node/kubelet/shutdown/logind.ts",
+  "node/network/{forwarding,network,overlay,pool,router-settings,wiring}.ts",
+  "node/policy/nft-policy-table.ts",
+  "node/proxy/dataplanes/**",
+  "node/proxy/health-check-ports.ts",
+  "node/runtime/cri/{cni-plugin,cni,cri-runtime,pinned-mounts,pod-cgroups,streams}.ts",
+  "node/runtime/docker/{daemon,docker-runtime,processes}.ts",
+  "node/runtime/embedded/agent/**",
+  "node/runtime/embedded/shim/**",
+  "node/runtime/embedded/{cgroup,connection,device-cgroup,files}.ts",
+  "node/runtime/images/{archive,blobs,build-self,layered-root,layers,registry,service,store,unpack,unpacker,untar}.ts",
+  "node/runtime/logs/{log-files,read-cri-log}.ts",
+  "node/runtime/streams/dial.ts",
+  "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
+  "node/runtime/{node-stats,seccomp-profile}.ts",
+  "store/backup/location.ts",
+  "store/etcd/snapshot/sha256.ts",
   "store/history/archive/**",
+  "store/member/log/file-disk.ts",
+  "store/member/peers/{peer-link,tls-peers}.ts",
+  "store/member/thread/{consensus-thread,consensus-worker}.ts",
 ];
 
-/** Globals that only edge files may use. */
+/** Globals that only the files with I/O may use. */
 const ambientGlobals = [
   "Bun",
   "Worker",
@@ -141,14 +180,15 @@ const ambientGlobals = [
   "setTimeout",
 ] as const;
 
-/** Expressions that only edge files may use, and the alternative. They match code that `effectsOf` has prepared. */
+/** Expressions that only the files with I/O may use, and the alternative. They match code that `effectsOf` has prepared. */
 const ambient: readonly { readonly pattern: RegExp; readonly instead: string }[] = [
   { pattern: /\bDate\.now\(|new Date\b(?!\()/, instead: "world.clock.now()" },
   { pattern: /\bperformance\.now\(/, instead: "world.clock.monotonicMs()" },
   { pattern: /\bMath\.random\(|\brandomUUID\(|\bgetRandomValues\(/, instead: "world.random" },
   { pattern: /\bambient\$set\w+/, instead: "world.clock.after" },
-  { pattern: /\bambient\$(Bun|Worker|process|self)\b|\bglobalThis\b/, instead: "an edge file" },
-  { pattern: /from "(bun(:\w+)?|node:(?!path)[\w/]+)"/, instead: "an edge file" },
+  { pattern: /\bambient\$(Bun|Worker|process|self)\b|\bglobalThis\b/, instead: "a file with I/O" },
+  { pattern: /from "(bun(:\w+)?|node:(?!path)[\w/]+)"/, instead: "a file with I/O" },
+  { pattern: /from "[^"]*\/io\.ts"/, instead: "a file with I/O" },
   { pattern: /\bambient\$fetch\b/, instead: "an injected Transport" },
 ];
 
@@ -198,8 +238,8 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("other folders are only imported through index.ts, edge.ts, entry.ts or generated types", () => {
-    const publicFiles = /\/(index|edge|entry)\.ts$|^src\/api\/types\//;
+  test("other folders are only imported through index.ts, io.ts, entry.ts or generated types", () => {
+    const publicFiles = /\/(index|io|entry)\.ts$|^src\/api\/types\//;
     const wrong = production.flatMap((file) =>
       file.imports
         .filter((target) => folderOf(target) !== file.folder && !publicFiles.test(target))
@@ -208,16 +248,26 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
+  test("imports from other folders are subpath imports, and no relative import climbs three levels", () => {
+    const wrong = production.flatMap(({ path, folder, text }) =>
+      specifiersOf(text)
+        .filter((specifier) => specifier.startsWith(".") && resolveImport(path, specifier).startsWith("src/"))
+        .filter((specifier) => specifier.startsWith("../../../") || folderOf(resolveImport(path, specifier)) !== folder)
+        .map((specifier) => `${path} imports ${specifier}`),
+    );
+    expect(wrong).toEqual([]);
+  });
+
   test("there are no circular imports, also not of types", () => {
     const staticImports = ({ path, text }: SourceFile) =>
-      [...stripComments(text).matchAll(/\b(?:from|^import)\s*"(\.[^"]+)"/gm)].map(([, specifier = ""]) =>
-        posix.join(posix.dirname(path), specifier),
+      [...stripComments(text).matchAll(/\b(?:from|^import)\s*"([.#][^"]+)"/gm)].map(([, specifier = ""]) =>
+        resolveImport(path, specifier),
       );
     expect(circlesIn(new Map(production.map((file) => [file.path, staticImports(file)])))).toEqual([]);
   });
 
-  test("only edge files use the system's clock, random numbers, disk, sockets and processes", () => {
-    const globs = edges.map((pattern) => new Glob(pattern));
+  test("only the listed files use the system's clock, random numbers, disk, sockets and processes", () => {
+    const globs = filesWithIo.map((pattern) => new Glob(pattern));
     const wrong: string[] = [];
     for (const file of production) {
       if (globs.some((glob) => glob.match(file.path.slice("src/".length)))) continue;
@@ -226,8 +276,8 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("every glob for edge files matches a file that uses the system", () => {
-    const wrong = edges.flatMap(alternatives).filter((pattern) => {
+  test("every glob in the list of files with I/O matches a file that uses the system", () => {
+    const wrong = filesWithIo.flatMap(alternatives).filter((pattern) => {
       const files = production.filter((file) => new Glob(pattern).match(file.path.slice("src/".length)));
       return !files.some((file) => effectsOf(file).length > 0);
     });
@@ -236,7 +286,7 @@ describe("tidy", () => {
 
   test("local variables, types and comments do not count as use of the system", () => {
     const effects = (text: string) => effectsOf({ text });
-    expect(effects("export const pid = process.pid;")).toEqual(["process (use an edge file)"]);
+    expect(effects("export const pid = process.pid;")).toEqual(["process (use a file with I/O)"]);
     expect(effects("export const f = (fetch: () => void) => fetch();")).toEqual([]);
     expect(effects("export function f(plan: any) { const { process } = plan; return process.argv; }")).toEqual([]);
     expect(effects('import type { Socket } from "bun"; export let socket: Socket;')).toEqual([]);
@@ -364,12 +414,23 @@ function alternatives(pattern: string): readonly string[] {
   return whole ? list.split(",").map((each) => pattern.replace(whole, each)) : [pattern];
 }
 
+/** The files of src that a file imports: statically, dynamically, or only for their types. */
 function importsOf(path: string, text: string): readonly string[] {
-  const code = stripComments(text);
-  const specifiers = [...code.matchAll(/\b(?:from|import)\s*\(?\s*"(\.[^"]+)"/g)].map((match) => match[1] ?? "");
-  return specifiers
-    .map((specifier) => posix.normalize(posix.join(posix.dirname(path), specifier)))
+  return specifiersOf(text)
+    .map((specifier) => resolveImport(path, specifier))
     .filter((target) => target.startsWith("src/"));
+}
+
+function specifiersOf(text: string): readonly string[] {
+  return [...stripComments(text).matchAll(/\b(?:from|import)\s*\(?\s*"([.#][^"]+)"/g)].map((match) => match[1] ?? "");
+}
+
+/** `#api/index.ts` → `src/api/index.ts`, by the subpath imports of package.json. */
+function resolveImport(importer: string, specifier: string): string {
+  if (specifier.startsWith(".")) return posix.join(posix.dirname(importer), specifier);
+  const [room, ...rest] = specifier.split("/");
+  const targets: Readonly<Record<string, string>> = subpathImports;
+  return posix.normalize(targets[`${room}/*`]?.replace("*", rest.join("/")) ?? specifier);
 }
 
 function stripComments(text: string): string {

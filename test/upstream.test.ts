@@ -3,10 +3,10 @@
  * release, the failures of this file are the list of work: build each item, or add it to a table below with the reason.
  */
 import { expect, test } from "bun:test";
-import { groupVersion, kubernetesRelease, kubernetesTag, resources } from "../src/api/index.ts";
-import { typeData } from "../src/api/schema/type-data.ts";
-import { bootstrapPolicy } from "../src/apiserver/authz/bootstrap-policy.ts";
-import { unstoredResources } from "../src/apiserver/handlers/unstored-kinds.ts";
+import { groupVersion, kubernetesRelease, kubernetesTag, resources } from "#api/index.ts";
+import { typeData } from "#api/schema/type-data.ts";
+import { bootstrapPolicy } from "#apiserver/authz/bootstrap-policy.ts";
+import { unstoredResources } from "#apiserver/handlers/unstored-kinds.ts";
 import upstream from "./testdata/upstream.json";
 
 type Notes = Readonly<Record<string, string>>;
@@ -60,7 +60,7 @@ const newGates: Notes = {
   StorageCapacityScoring: "done: scheduler/plugins/volume-binding.ts",
   StorageVersionMigrator: "done: docs/custom-resources.md",
   VolumeLimitScaling: "done: docs/storage.md",
-  WatchListCompression: "done: apiserver/edge/gzip.ts",
+  WatchListCompression: "done: apiserver/gzip.ts",
   WebhookRoundTripLoadBalancing: internal,
 };
 

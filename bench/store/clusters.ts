@@ -1,10 +1,10 @@
 /** The clusters that are compared: kubun, and etcd from Debian. Both sync every write. */
-import { ensureTool } from "../../scripts/tools.ts";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { createEtcdStorage } from "../../src/store/etcd/index.ts";
-import type { EtcdStorage } from "../../src/store/etcd/index.ts";
-import { EtcdProcess } from "../../test/etcd/etcd-process.ts";
-import { MemberCluster } from "../../test/members/member-cluster.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createEtcdStorage } from "#store/etcd/index.ts";
+import type { EtcdStorage } from "#store/etcd/index.ts";
+import { EtcdProcess } from "#test/etcd/etcd-process.ts";
+import { MemberCluster } from "#test/members/member-cluster.ts";
 
 export interface MeasuredMember {
   readonly endpoint: string;

@@ -3,7 +3,7 @@
  * write is sent every few milliseconds to the other members in turn; the first answer counts. Then the same with a
  * stopped leader (SIGSTOP): its connections do not break, so the others only notice missing heartbeats.
  */
-import type { Storage } from "../../src/store/mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { connect } from "./clusters.ts";
 import type { MeasuredCluster, MeasuredMember } from "./clusters.ts";
 import { percentile } from "./figures.ts";

@@ -1,5 +1,5 @@
 /** Figures by name, with units in the names; medians, percentiles, tables. */
-import { quantile, significant } from "../../src/lab/bench/figures.ts";
+import { quantile, significant } from "#lab/bench/figures.ts";
 
 export type Figures = Readonly<Record<string, number>>;
 

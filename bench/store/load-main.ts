@@ -1,6 +1,6 @@
 /** The client of the comparison, in a process of its own: `bun load-main.ts ENDPOINT PLAN`, the plan as JSON. */
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { createEtcdStorage } from "../../src/store/etcd/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createEtcdStorage } from "#store/etcd/index.ts";
 import { runLoad } from "./load.ts";
 import type { LoadPlan } from "./load.ts";
 import { measureWatches } from "./watchers.ts";

@@ -1,5 +1,5 @@
 /** Clients of a store. Each sends the next request when it has the response to the last one. */
-import type { Storage } from "../../src/store/mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { percentile } from "./figures.ts";
 import type { Figures } from "./figures.ts";
 

@@ -1,5 +1,5 @@
 /** Time to restart a killed member with a long history or with many keys, and its memory with many keys. */
-import type { Storage } from "../../src/store/mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { memoryMegabytes } from "../support/agent.ts";
 import { connect } from "./clusters.ts";
 import type { MeasuredCluster, MeasuredMember } from "./clusters.ts";

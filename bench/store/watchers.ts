@@ -2,10 +2,10 @@
  * The rate and the delay of watch events. Many watches share one Watch call of a client that only counts events, so the
  * server limits the rate and not the client.
  */
-import { connectGrpc } from "../../src/lib/grpc/index.ts";
-import type { ClientMethod, MessageType } from "../../src/lib/grpc/index.ts";
-import { WireWatchRequest } from "../../src/store/etcd/messages.ts";
-import type { Storage } from "../../src/store/mvcc/index.ts";
+import { connectGrpc } from "#lib/grpc/index.ts";
+import type { ClientMethod, MessageType } from "#lib/grpc/index.ts";
+import { WireWatchRequest } from "#store/etcd/messages.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { world } from "./clusters.ts";
 import { percentile } from "./figures.ts";
 import type { Figures } from "./figures.ts";

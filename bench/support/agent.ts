@@ -1,8 +1,8 @@
 /** Clusters with the compiled binary: their network, client, processor time and memory. */
 import { readFileSync } from "node:fs";
-import { bringLoopbackUp } from "../../scripts/loopback.ts";
-import { type Client, createClientFromKubeconfig } from "../../src/api/client/index.ts";
-import type { Cluster } from "../../test/support/cluster.ts";
+import { bringLoopbackUp } from "#scripts/loopback.ts";
+import { type Client, createClientFromKubeconfig } from "#api/client/index.ts";
+import type { Cluster } from "#test/support/cluster.ts";
 import { isJson } from "./flags.ts";
 
 /** Runs this program again in a network namespace of its own, where all ports are free. Returns only there. */

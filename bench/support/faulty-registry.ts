@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import { fileEntry, writeTar } from "../../src/lib/tar/index.ts";
+import { fileEntry, writeTar } from "#lib/tar/index.ts";
 
 export interface Fault {
   /** What the status of a waiting pod must say. */

@@ -1,6 +1,6 @@
 /** What each process of a node holds: memory, and descriptors by kind. */
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { formatTable } from "../../src/cli/output/table.ts";
+import { formatTable } from "#cli/output/table.ts";
 import { processesOf } from "./agent.ts";
 
 /** Figures by `<process>: <what>`, such as `kubelet: unix sockets`. */

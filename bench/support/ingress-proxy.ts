@@ -1,12 +1,12 @@
 /** The HTTP proxy without a cluster. The hosts `s0.test`, `s1.test`, … lead to one port of this machine. */
-import type { Service } from "../../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../../src/api/types/discovery.v1.ts";
-import type { Ingress, IngressClass } from "../../src/api/types/networking.v1.ts";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { ClientPool } from "../../src/lib/http/index.ts";
-import { IngressProxy } from "../../src/node/ingress/index.ts";
-import { MemoryInformer } from "../../test/netns/memory-informer.ts";
-import { service, slice } from "../../test/netns/objects.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { ClientPool } from "#lib/http/index.ts";
+import { IngressProxy } from "#node/ingress/index.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { service, slice } from "#test/netns/objects.ts";
 
 export async function startProxy(options: {
   readonly routes: number;

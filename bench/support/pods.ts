@@ -1,9 +1,9 @@
 /** Real pods for benchmarks of the network. */
 import { readdirSync, readFileSync } from "node:fs";
-import { type Client, resourceReferences } from "../../src/api/client/index.ts";
-import type { Pod } from "../../src/api/types/core.v1.ts";
-import { agentPath, type Cluster, run } from "../../test/support/cluster.ts";
-import { eventually } from "../../test/support/eventually.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { agentPath, type Cluster, run } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 
 export async function buildImage({ dataDirectory }: Cluster): Promise<void> {
   const { code, stderr } = await run([agentPath, "image", "build-self", "--data-dir", dataDirectory], {

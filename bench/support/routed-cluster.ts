@@ -1,6 +1,6 @@
 /** Three servers in network namespaces. This process is a client on the segment of the first two, and the router to the third. */
-import { Segment, type SegmentMachine } from "../../src/lab/chaos/segment.ts";
-import { Cluster } from "../../test/support/cluster.ts";
+import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { Cluster } from "#test/support/cluster.ts";
 import { buildImage } from "./pods.ts";
 
 export interface RoutedNode {

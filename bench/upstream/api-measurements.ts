@@ -1,5 +1,5 @@
 /** The rows in which no container runs. */
-import { quantile } from "../../src/lab/bench/figures.ts";
+import { quantile } from "#lab/bench/figures.ts";
 import { timeAll, timeMs } from "../support/timing.ts";
 import { Client } from "./client.ts";
 import { type Figures, type Kind, requestsAtOnce, type Sizes, verbs } from "./rows.ts";

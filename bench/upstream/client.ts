@@ -1,7 +1,7 @@
 /** The one client of both systems. Like client-go it speaks HTTP/2 over one connection, but it has no rate limit. */
 import { readFileSync } from "node:fs";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
-import { parseYamlDocuments } from "../../src/api/index.ts";
+import { parseYamlDocuments } from "#api/index.ts";
 
 interface Kubeconfig {
   readonly clusters: readonly [{ readonly cluster: Readonly<Record<string, string>> }];

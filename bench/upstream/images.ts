@@ -1,8 +1,8 @@
 /** The two images of the comparison, as archives of `docker save`. */
-import { architecture } from "../../src/lib/linux/edge/index.ts";
-import { cachedTool } from "../../scripts/tools.ts";
-import { pauseCommand, pauseRootfs } from "../../src/node/runtime/docker/pause-image.ts";
-import { pauseProgram } from "../../src/node/runtime/pause-program.ts";
+import { architecture } from "#lib/linux/io.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { pauseCommand, pauseRootfs } from "#node/runtime/docker/pause-image.ts";
+import { pauseProgram } from "#node/runtime/pause-program.ts";
 
 export const workloadImage = "kubun.test/sleep:1";
 export const sandboxImage = "kubun.test/pause:1";

@@ -14,9 +14,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { mustRun } from "../../scripts/run.ts";
-import { mount } from "../../src/lib/linux/edge/index.ts";
-import { MS } from "../../src/lib/linux/index.ts";
+import { mustRun } from "#scripts/run.ts";
+import { mount } from "#lib/linux/io.ts";
+import { MS } from "#lib/linux/index.ts";
 import type { SystemName } from "./report.ts";
 import type { Figures, Sizes } from "./rows.ts";
 

@@ -1,9 +1,9 @@
 /** The rows in which containers run. */
 import { readdirSync, readFileSync } from "node:fs";
-import type { Deployment } from "../../src/api/types/apps.v1.ts";
-import type { Pod } from "../../src/api/types/core.v1.ts";
-import { quantile } from "../../src/lab/bench/figures.ts";
-import { eventually } from "../../test/support/eventually.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { quantile } from "#lab/bench/figures.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { processorTicks, pssKilobytes } from "../support/agent.ts";
 import { timeAll, timeMs } from "../support/timing.ts";
 import { Client } from "./client.ts";

@@ -1,9 +1,9 @@
 /** Upstream's programs from their Go modules, and containerd, runc and CNI plugins from Debian. All of it goes to .cache/tools. */
 import { join } from "node:path";
-import { clusterPrograms, ensurePrograms, suiteCache, suiteVersion } from "../../scripts/conformance/programs.ts";
-import { unpackDebianPackages } from "../../scripts/debian.ts";
-import { mustRun } from "../../scripts/run.ts";
-import { ensureTool } from "../../scripts/tools.ts";
+import { clusterPrograms, ensurePrograms, suiteCache, suiteVersion } from "#scripts/conformance/programs.ts";
+import { unpackDebianPackages } from "#scripts/debian.ts";
+import { mustRun } from "#scripts/run.ts";
+import { ensureTool } from "#scripts/tools.ts";
 
 const debianRoot = join(suiteCache, "debian", "cluster");
 /** Of the machine's own release, because it is linked to the machine's libraries. */

@@ -1,5 +1,5 @@
 /** The figures of both systems side by side. Pure. */
-import { quantile } from "../../src/lab/bench/figures.ts";
+import { quantile } from "#lab/bench/figures.ts";
 import { type Figures, type Row, type RowName, rowsOf, type Sizes } from "./rows.ts";
 
 export const systemNames = ["kubun", "upstream"] as const;

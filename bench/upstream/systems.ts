@@ -1,12 +1,12 @@
 /** How each system is set up and started. Only `start` and `restartControlPlane` are timed. */
 import { existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { suiteVersion } from "../../scripts/conformance/programs.ts";
-import { mustRun, run } from "../../scripts/run.ts";
-import { parseYamlDocuments } from "../../src/api/index.ts";
-import type { Pod } from "../../src/api/types/core.v1.ts";
-import { agentPath, Cluster } from "../../test/support/cluster.ts";
-import { eventually } from "../../test/support/eventually.ts";
+import { suiteVersion } from "#scripts/conformance/programs.ts";
+import { mustRun, run } from "#scripts/run.ts";
+import { parseYamlDocuments } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { agentPath, Cluster } from "#test/support/cluster.ts";
+import { eventually } from "#test/support/eventually.ts";
 import { sandboxImage, writeSandboxImage, writeWorkloadImage } from "./images.ts";
 import { cgroupRootOf, nodeAddress, nodeName } from "./isolation.ts";
 import { cniPlugins, programFolders } from "./programs.ts";

@@ -9,19 +9,19 @@ function start(): Promise<unknown> {
   // `agent envtest` makes links with these names.
   const calledAs = process.argv0.slice(process.argv0.lastIndexOf("/") + 1);
   if (calledAs === "etcd" || calledAs === "kube-apiserver") {
-    return import("../../src/app/envtest/entry.ts").then((module) => module.runAs(calledAs, process.argv.slice(2)));
+    return import("#app/envtest/entry.ts").then((module) => module.runAs(calledAs, process.argv.slice(2)));
   }
   switch (entry) {
     case "shim":
-      return import("../../src/node/runtime/entry.ts").then((module) => module.runShim(rest));
+      return import("#node/runtime/entry.ts").then((module) => module.runShim(rest));
     case "init":
-      return import("../../src/node/runtime/entry.ts").then((module) => module.runInit(rest));
+      return import("#node/runtime/entry.ts").then((module) => module.runInit(rest));
     case "volume":
-      return import("../../src/node/kubelet/entry.ts").then((module) => module.runOperation(rest));
+      return import("#node/kubelet/entry.ts").then((module) => module.runOperation(rest));
     case "part":
-      return import("../../src/app/processes/entry.ts").then((module) => module.runPart(rest));
+      return import("#app/processes/entry.ts").then((module) => module.runPart(rest));
     default:
-      return import("../../src/cli/index.ts").then((module) => module.main(process.argv.slice(2)));
+      return import("#cli/index.ts").then((module) => module.main(process.argv.slice(2)));
   }
 }
 

@@ -1,6 +1,6 @@
 /** Variants of an object that differ from it in one field. Pure. */
-import type { Scalar, Type } from "../../src/api/schema/index.ts";
-import { isJsonObject } from "../../src/lib/base/index.ts";
+import type { Scalar, Type } from "#api/schema/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 export interface Variant {
   /** Such as `.spec.ports[0].name`. */

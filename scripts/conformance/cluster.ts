@@ -2,9 +2,9 @@
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { type IpFamily, joinHostPort } from "../../src/lib/base/index.ts";
-import { Agent, gatewayAddress, Segment, startAll } from "../../src/lab/chaos/index.ts";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
+import { type IpFamily, joinHostPort } from "#lib/base/index.ts";
+import { Agent, gatewayAddress, Segment, startAll } from "#lab/chaos/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { mustRun, run } from "../run.ts";
 import { startNameServer } from "./name-server.ts";
 import { registryNames, startRegistry } from "./registry.ts";

@@ -1,6 +1,6 @@
 /** A registry that only serves pulls (OCI distribution specification), under the names that the suites' images have. */
 import { writeFileSync } from "node:fs";
-import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { type Image, images } from "./images.ts";
 import { cachedLayers, digestOf } from "./layers.ts";
 

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { version } from "../../package.json";
-import { logoSvg } from "../../src/dashboard/model/logo.ts";
-import type { Site } from "../../src/lib/sites/index.ts";
+import { logoSvg } from "#dashboard/model/logo.ts";
+import type { Site } from "#lib/sites/index.ts";
 import { type Frame, layout } from "./layout.ts";
 import { addressOf, homeFile, pageFiles, readNavigation, siteRoot } from "./navigation.ts";
 import { type Addresses, type Page, renderPage } from "./page.ts";

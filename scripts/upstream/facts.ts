@@ -1,10 +1,10 @@
 /** Reads what a default cluster of upstream has, for test/upstream.test.ts to compare kubun with. Names only. */
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { kubernetesTag } from "../../src/api/release.ts";
-import type { APIGroupDiscoveryList } from "../../src/api/types/apidiscovery.v2.ts";
-import type { APIResourceList } from "../../src/api/types/meta.v1.ts";
-import type { ClusterRole, ClusterRoleBinding } from "../../src/api/types/rbac.v1.ts";
+import { kubernetesTag } from "#api/release.ts";
+import type { APIGroupDiscoveryList } from "#api/types/apidiscovery.v2.ts";
+import type { APIResourceList } from "#api/types/meta.v1.ts";
+import type { ClusterRole, ClusterRoleBinding } from "#api/types/rbac.v1.ts";
 import type { Locate } from "./modules.ts";
 
 /** `locatePrevious` has the module `api` of the previous minor release. */

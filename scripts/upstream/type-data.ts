@@ -1,9 +1,9 @@
 /** Makes src/api/data/kubernetes-types.jsonl: names, numbers, tags and markers of the API's types, one type per line. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { resources } from "../../src/api/kinds/find-resource.ts";
-import { kubernetesTag } from "../../src/api/release.ts";
-import type { FieldData, TypeData } from "../../src/api/schema/type-data.ts";
+import { resources } from "#api/kinds/find-resource.ts";
+import { kubernetesTag } from "#api/release.ts";
+import type { FieldData, TypeData } from "#api/schema/type-data.ts";
 import { type GoField, type GoPackage, type Marker, readPackage } from "./go-source.ts";
 import type { Locate } from "./modules.ts";
 

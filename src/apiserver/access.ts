@@ -2,8 +2,8 @@
  * Authentication and authorization as they are configured. The configuration can change while the server runs; requests
  * that have begun go on with the former one.
  */
-import type { KubeObject } from "../api/index.ts";
-import type { DeepReadonly, World } from "../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { DeepReadonly, World } from "#lib/base/index.ts";
 import { type AccessSettings, type AuthorizationMode, defaultAccess } from "./access-settings.ts";
 import { bootstrapTokens } from "./authn/bootstrap-tokens.ts";
 import type { AnonymousAccess } from "./authn/configuration.ts";
@@ -14,7 +14,7 @@ import { webhookTokens } from "./authn/webhook-tokens.ts";
 import { type Authorizer, type AuthorizerMode, createAuthorizer } from "./authz/authorizer.ts";
 import { modesFor, ownUsers } from "./authz/modes.ts";
 import { createWebhookAuthorizer } from "./authz/webhook-authorizer.ts";
-import type { Transport } from "./edge/http-transport.ts";
+import type { Transport } from "./outbound/http-transport.ts";
 import type { SendReview } from "./outbound/review-server.ts";
 
 export interface AccessOptions {

@@ -1,12 +1,5 @@
 /** The links that every request passes, outermost first. */
-import {
-  acceptsLocalObjects,
-  ApiError,
-  badRequest,
-  internalError,
-  tooManyRequests,
-  unauthorized,
-} from "../api/index.ts";
+import { acceptsLocalObjects, ApiError, badRequest, internalError, tooManyRequests, unauthorized } from "#api/index.ts";
 import type { AuditLinks } from "./audit/links.ts";
 import { setAuthenticated } from "./authenticated-requests.ts";
 import type { AuditRecord } from "./audit/record.ts";
@@ -15,12 +8,12 @@ import type { IsAccepted } from "./authn/client-certificates.ts";
 import { authenticate, type Credentials } from "./authn/index.ts";
 import { denial, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, Decision } from "./authz/authorizer.ts";
-import { gzip, gzipStream } from "./edge/gzip.ts";
+import { gzip, gzipStream } from "./gzip.ts";
 import { anonymous, type Handler, type RequestContext } from "./context.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { batchSize, isBatch } from "./handlers/write/batch.ts";
 import { statusResponse } from "./handlers/response/responses.ts";
-import type { Logger, World } from "../lib/base/index.ts";
+import type { Logger, World } from "#lib/base/index.ts";
 import type { Metrics } from "./metrics.ts";
 import { timeLimit, type TimeLimit, wishedTimeoutMs } from "./time-limit.ts";
 import { isLongRunning, isTrue, requestInfo, type RequestInfo, type ResourceRequestInfo } from "./request-info.ts";

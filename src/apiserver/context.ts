@@ -1,7 +1,7 @@
 /** One request, and what the links of the chain and the handlers find out about it. */
-import { concatBytes, type World } from "../lib/base/index.ts";
-import type { LeaderKey } from "../store/mvcc/index.ts";
-import { ApiError, badRequest, requestEntityTooLarge } from "../api/index.ts";
+import { concatBytes, type World } from "#lib/base/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
+import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import type { LargeObjects } from "./large/large-objects.ts";
 import type { Limits } from "./limits.ts";

@@ -1,6 +1,6 @@
 /** Builds the parts of an API server that its handlers use. */
-import { cidrsOf } from "../lib/base/index.ts";
-import { type Gateway, gatewayGroup, type ReferenceGrant, type ResourceDefinition } from "../api/index.ts";
+import { cidrsOf } from "#lib/base/index.ts";
+import { type Gateway, gatewayGroup, type ReferenceGrant, type ResourceDefinition } from "#api/index.ts";
 import { Access } from "./access.ts";
 import { defaultAccess } from "./access-settings.ts";
 import { AdmissionChain } from "./admission/chain.ts";
@@ -17,8 +17,8 @@ import { createRbacAuthorizer } from "./authz/rbac-authorizer.ts";
 import { CachedObjects } from "./cache/cached-objects.ts";
 import { WatchCache } from "./cache/watch-cache.ts";
 import { definitionLifecycle } from "./custom-resources/lifecycle.ts";
-import { httpTransport } from "./edge/http-transport.ts";
-import { createTokenSignature } from "./edge/token-signature.ts";
+import { httpTransport } from "./outbound/http-transport.ts";
+import { createTokenSignature } from "./authn/token-signature.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
 import { MessageCache } from "./handlers/response/message-cache.ts";
 import { unstoredResources } from "./handlers/unstored-kinds.ts";

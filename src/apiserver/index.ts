@@ -1,8 +1,8 @@
-export { type AuditSettings, openAuditLog } from "./audit/edge/open.ts";
+export { type AuditSettings, openAuditLog } from "./audit/open.ts";
 export { policyKind as auditPolicyKind } from "./audit/policy.ts";
-export { createKubeletConnector, type KubeletConnectorOptions } from "./edge/kubelet-connector.ts";
-export { createHelper } from "./edge/helper-thread.ts";
-export { listen, type Listener, type ListenOptions } from "./edge/listener/listen.ts";
+export { createKubeletConnector, type KubeletConnectorOptions } from "./outbound/kubelet-connector.ts";
+export { createHelper } from "./large/helper-thread.ts";
+export { listen, type Listener, type ListenOptions } from "./listener/listen.ts";
 export type { Limits } from "./limits.ts";
 export type { ApiServerOptions } from "./options.ts";
 export { createApiServer } from "./server.ts";

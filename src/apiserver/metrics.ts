@@ -1,6 +1,6 @@
 /** The metrics of the API server as Prometheus text. Where upstream has the same metric, the name is the same. */
-import type { ResourceDefinition } from "../api/index.ts";
-import { type Family, formatFamily, formatLabels } from "../lib/base/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
+import { type Family, formatFamily, formatLabels } from "#lib/base/index.ts";
 import type { RequestInfo, ResourceRequestInfo } from "./request-info.ts";
 
 /** One value, or values by their labels. */

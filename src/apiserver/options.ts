@@ -1,13 +1,13 @@
 /** What an API server is built from. */
-import type { ResourceDefinition } from "../api/index.ts";
-import type { Cidr, World } from "../lib/base/index.ts";
-import type { Past, Storage } from "../store/mvcc/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
+import type { Cidr, World } from "#lib/base/index.ts";
+import type { Past, Storage } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import type { AdmissionSettings } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { HealthCheck } from "./discovery/health.ts";
-import type { Transport } from "./edge/http-transport.ts";
+import type { Transport } from "./outbound/http-transport.ts";
 import type { Helper } from "./large/large-objects.ts";
 import type { Limits } from "./limits.ts";
 import type { FieldTracking } from "./registry/field-owners.ts";

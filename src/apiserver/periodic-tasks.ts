@@ -1,5 +1,5 @@
 /** What the API server does from time to time without a request. */
-import { type Cancel, repeat, type World } from "../lib/base/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { WatchCache } from "./cache/watch-cache.ts";
 import type { Limits } from "./limits.ts";
 import { ageSharedObjects } from "./registry/shortcuts/shared-objects.ts";

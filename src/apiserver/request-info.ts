@@ -1,5 +1,5 @@
 /** The verb, resource, namespace and name of a request, from its method and URL. */
-import { badRequest, type GroupVersionResource } from "../api/index.ts";
+import { badRequest, type GroupVersionResource } from "#api/index.ts";
 
 export type RequestInfo = ResourceRequestInfo | PathRequestInfo;
 

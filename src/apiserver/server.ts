@@ -1,7 +1,7 @@
 /** The API server: its parts joined, its start and its end. `create-parts.ts` builds most of them. */
-import { addressAt, cidrsOf, joinHostPort } from "../lib/base/index.ts";
-import type { LeaderKey } from "../store/mvcc/index.ts";
-import { unauthorized } from "../api/index.ts";
+import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
+import { unauthorized } from "#api/index.ts";
 import { createAggregation, type Aggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
 import { noteResponse } from "./audit/bodies.ts";

@@ -1,5 +1,5 @@
 /** The link that answers requests for static sites. Sites hold no data of the cluster, so they need no credentials. */
-import type { ServeSite } from "../lib/sites/edge.ts";
+import type { ServeSite } from "#lib/sites/io.ts";
 import type { Handler, RequestContext } from "./context.ts";
 
 /** By the first segment of their paths. The first site is the home page. */

@@ -1,5 +1,5 @@
-import { type ApiError, badRequest, timeout } from "../api/index.ts";
-import { type Cancel, type Clock, parseDuration } from "../lib/base/index.ts";
+import { type ApiError, badRequest, timeout } from "#api/index.ts";
+import { type Cancel, type Clock, parseDuration } from "#lib/base/index.ts";
 import type { Limits } from "./limits.ts";
 
 /** Calls back when the time of a request is over, unless it is cancelled before. `wishedMs` can shorten that time. */

@@ -1,6 +1,6 @@
 /** The API server as other parts see it, and what it shares with them. `options.ts` has what it is built from. */
-import type { ByteStream } from "../lib/base/index.ts";
-import type { LeaderKey } from "../store/mvcc/index.ts";
+import type { ByteStream } from "#lib/base/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
 
 export interface ExtensionRequest {

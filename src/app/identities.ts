@@ -1,11 +1,11 @@
 /** The users as which the parts of a server call its API server. ARCHITECTURE.md lists all identities. */
-import { createLocalClient } from "../api/client/edge.ts";
-import type { Client } from "../api/client/index.ts";
-import type { Node } from "../api/types/core.v1.ts";
-import type { ApiServer, UserInfo } from "../apiserver/index.ts";
-import { informerIdentity } from "../control/controllers/index.ts";
-import type { NodeState } from "../store/cluster/index.ts";
-import type { LeaderKey } from "../store/mvcc/index.ts";
+import { createLocalClient } from "#api/client/io.ts";
+import type { Client } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { ApiServer, UserInfo } from "#apiserver/index.ts";
+import { informerIdentity } from "#control/controllers/index.ts";
+import type { NodeState } from "#store/cluster/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import { userAgentOf } from "./version.ts";
 
 export const administrator: UserInfo = { username: "system:admin", groups: ["system:masters", "system:authenticated"] };

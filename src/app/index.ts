@@ -5,13 +5,13 @@ import type { ControlMethods } from "./control/methods.ts";
 import type { Finding } from "./checks/finding.ts";
 import type { NodeReport, RunningNode } from "./node.ts";
 import type { CertificateList } from "./certificates/certificate-list.ts";
-import type { Backup } from "../store/backup/index.ts";
+import type { Backup } from "#store/backup/index.ts";
 import type { RecoveryReport } from "./offline/recover.ts";
 import type { RestoreOutcome } from "./offline/restore.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
 
 export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
-export type { EncryptionStatus } from "../apiserver/encryption/index.ts";
+export type { EncryptionStatus } from "#apiserver/encryption/index.ts";
 export type { AgentStatus, ReplicaStatus } from "./control/methods.ts";
 export { type NodeFile, readNodeFile } from "./config/node-file.ts";
 export type { MemberInfo } from "./membership/member-info.ts";

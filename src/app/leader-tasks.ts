@@ -2,20 +2,20 @@
  * The leader tasks: what only the leader of the servers runs. They start in this order when this server becomes the
  * leader, and stop in the opposite order when another server takes over.
  */
-import { createProviders } from "../control/autoscaler/edge/index.ts";
-import { NodeAutoscaler } from "../control/autoscaler/index.ts";
+import { createProviders } from "#control/autoscaler/providers/index.ts";
+import { NodeAutoscaler } from "#control/autoscaler/index.ts";
 import {
   alwaysOnControllers,
   type Controllers,
   kubeletServingSigner,
   type LoadBalancerOptions,
   startControllers,
-} from "../control/controllers/index.ts";
-import { startScheduler } from "../control/scheduler/index.ts";
-import { cidrsOf, followClockSteps, joinHostPort } from "../lib/base/index.ts";
-import { fingerprintOf, signCertificateRequest } from "../lib/pki/index.ts";
-import { LeaderTaskRunner, MembershipReconciler, NodeProber, type NodeRecord } from "../store/cluster/index.ts";
-import type { LeaderKey } from "../store/mvcc/index.ts";
+} from "#control/controllers/index.ts";
+import { startScheduler } from "#control/scheduler/index.ts";
+import { cidrsOf, followClockSteps, joinHostPort } from "#lib/base/index.ts";
+import { fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
+import { LeaderTaskRunner, MembershipReconciler, NodeProber, type NodeRecord } from "#store/cluster/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import { moveReplacementsOn } from "./certificates/replacement-task.ts";
 import { reportCertificateWarnings } from "./certificates/warning-events.ts";
 import { hostCertificateIssuer } from "./certificates/host-certificates.ts";

@@ -3,11 +3,11 @@
  * `node.json`. Later starts use that file.
  */
 import { join } from "node:path";
-import { formats, type World } from "../lib/base/index.ts";
-import { createSystemWorld, systemRandom } from "../lib/base/edge.ts";
-import { setOutOfMemoryScore } from "../lib/linux/edge/index.ts";
-import type { ServerAddress } from "../store/cluster/index.ts";
-import { randomIdentity } from "../store/member/index.ts";
+import { formats, type World } from "#lib/base/index.ts";
+import { createSystemWorld, systemRandom } from "#lib/base/io.ts";
+import { setOutOfMemoryScore } from "#lib/linux/io.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
+import { randomIdentity } from "#store/member/index.ts";
 import { localServer } from "./config/addresses.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/config-error.ts";

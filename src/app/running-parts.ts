@@ -1,4 +1,4 @@
-import type { World } from "../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 
 /** The parts that run, with how to stop each. They stop in the opposite order of their start. */
 export class RunningParts {

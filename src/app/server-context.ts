@@ -1,8 +1,8 @@
 /** What the parts of a server get, once its store and its API server run. */
-import type { Encryption } from "../apiserver/encryption/index.ts";
-import type { ApiServer } from "../apiserver/index.ts";
-import type { ClusterPki } from "../lib/pki/index.ts";
-import type { Past } from "../store/mvcc/index.ts";
+import type { Encryption } from "#apiserver/encryption/index.ts";
+import type { ApiServer } from "#apiserver/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
+import type { Past } from "#store/mvcc/index.ts";
 import { LiveCertificates } from "./certificates/live-certificates.ts";
 import type { Addresses } from "./config/addresses.ts";
 import type { StartContext } from "./node.ts";

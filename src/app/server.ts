@@ -1,10 +1,10 @@
 /** A server: a node with the API server and, unless the store is an external etcd, a replica of the store. */
-import type { Client } from "../api/client/index.ts";
-import { publicKeyOf } from "../lib/pki/index.ts";
-import { type NodeRecord, ProbeResponder, putNode } from "../store/cluster/index.ts";
-import { releasePorts } from "../node/proxy/edge/index.ts";
-import { cidrsOf, equalJson, isLoopbackIp, joinHostPort, sleep, within, type World } from "../lib/base/index.ts";
-import { StorageError } from "../store/mvcc/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { publicKeyOf } from "#lib/pki/index.ts";
+import { type NodeRecord, ProbeResponder, putNode } from "#store/cluster/index.ts";
+import { releasePorts } from "#node/proxy/io.ts";
+import { cidrsOf, equalJson, isLoopbackIp, joinHostPort, sleep, within, type World } from "#lib/base/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import { LiveCertificates } from "./certificates/live-certificates.ts";
 import { kubeletTls } from "./certificates/live-options.ts";
 import { catchUpWithAuthorities, renewAllCertificates, type RenewingServer } from "./certificates/renewal.ts";

@@ -1,4 +1,4 @@
-import { kubernetesRelease, kubernetesTag } from "../api/index.ts";
+import { kubernetesRelease, kubernetesTag } from "#api/index.ts";
 
 /** Set by scripts/build.ts; undefined when the program runs from its source. */
 declare const KUBUN_VERSION: string | undefined;

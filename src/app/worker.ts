@@ -4,10 +4,10 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isReason } from "../api/index.ts";
-import type { Client } from "../api/client/index.ts";
-import { type Cancel, repeat } from "../lib/base/index.ts";
-import { clusterPaths, type ServerList } from "../store/cluster/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { type Cancel, repeat } from "#lib/base/index.ts";
+import { clusterPaths, type ServerList } from "#store/cluster/index.ts";
 import { certificateSource } from "./certificates/certificate-source.ts";
 import { chooseAddresses, listenAddresses, localServer } from "./config/addresses.ts";
 import { serveControlSocket } from "./control/socket.ts";

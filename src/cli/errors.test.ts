@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { ApiError, notFound } from "../api/index.ts";
+import { ApiError, notFound } from "#api/index.ts";
 import { describeError, SeveralErrors, throwCollected, UsageError } from "./errors.ts";
 
 describe("errors", () => {

@@ -1,6 +1,6 @@
 /** An API server in this process with several tenants, and the roles, flags and audit log of a default cluster. */
 import { expect } from "bun:test";
-import { type ApiServerOptions, createHelper, type UserInfo } from "../../src/apiserver/index.ts";
+import { type ApiServerOptions, createHelper, type UserInfo } from "#apiserver/index.ts";
 import { configMap, mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { type LoggedEvent, startAudited } from "../integration/apiserver/audit-harness.ts";
 import type { Answer, TestServer } from "../integration/apiserver/harness.ts";

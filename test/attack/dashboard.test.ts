@@ -1,8 +1,8 @@
 /** Other users of the machine, web pages and tenants against the server of `agent dashboard`, and against tokens of WebSockets. */
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
-import { tokenProtocol } from "../../src/api/index.ts";
-import { startLocalServer } from "../../src/cli/dashboard/local-server.ts";
-import { codeLifeMs, SignIns } from "../../src/cli/dashboard/sign-ins.ts";
+import { tokenProtocol } from "#api/index.ts";
+import { startLocalServer } from "#cli/dashboard/local-server.ts";
+import { codeLifeMs, SignIns } from "#cli/dashboard/sign-ins.ts";
 import { mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { startServer } from "../integration/apiserver/harness.ts";
 

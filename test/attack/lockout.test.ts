@@ -3,8 +3,8 @@
  * administrator is in `system:masters`.
  */
 import { describe, expect, test } from "bun:test";
-import { createMemoryStorage } from "../../src/store/mvcc/index.ts";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "../integration/apiserver/fixtures.ts";
 import { type Answer, startServer, type TestServer } from "../integration/apiserver/harness.ts";
 

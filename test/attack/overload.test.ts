@@ -1,6 +1,6 @@
 /** A namespace editor who sends what takes time, memory or seats. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { defaultLimits } from "../../src/apiserver/limits.ts";
+import { defaultLimits } from "#apiserver/limits.ts";
 import { configMap, deployment, mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { type AttackedServer, actors, own, startAttacked } from "./api-server.ts";
 import { type Attack, get, patch, post, remove, testAttacks } from "./attack.ts";

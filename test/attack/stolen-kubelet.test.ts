@@ -1,8 +1,8 @@
 /** The kubelet of a stolen node, which answers the API server as it likes. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:test";
 import type { Server } from "bun";
-import { createKubeletConnector } from "../../src/apiserver/index.ts";
-import { issueCertificate } from "../../src/lib/pki/index.ts";
+import { createKubeletConnector } from "#apiserver/index.ts";
+import { issueCertificate } from "#lib/pki/index.ts";
 import { issue, testPki } from "../integration/apiserver/certificates.ts";
 import { mergePatch } from "../integration/apiserver/fixtures.ts";
 import { type AttackedServer, own, startAttacked } from "./api-server.ts";

@@ -2,11 +2,11 @@
  * A day of a cluster with up to 50 nodes, in steps of simulated time: load that rises, falls and jumps, providers that fail
  * a third of their calls, the plans of the autoscaler, and the scheduler's engine. It counts what must not happen.
  */
-import type { NodePool } from "../../src/api/index.ts";
-import type { Node, Pod } from "../../src/api/types/core.v1.ts";
-import { membersOf, type Outcome } from "../../src/control/autoscaler/facts.ts";
-import { nodeFor, planScaling, type ScalingPlan, statusAfter } from "../../src/control/autoscaler/plan.ts";
-import { mulberry32 } from "../../src/lib/base/index.ts";
+import type { NodePool } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { membersOf, type Outcome } from "#control/autoscaler/facts.ts";
+import { nodeFor, planScaling, type ScalingPlan, statusAfter } from "#control/autoscaler/plan.ts";
+import { mulberry32 } from "#lib/base/index.ts";
 import { factsOf, node, pod, pool, startMs, whatIfOf } from "./objects.ts";
 
 export interface DayReport {

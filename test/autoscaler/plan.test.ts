@@ -1,8 +1,8 @@
 /** Single decisions of the node autoscaler. */
 import { describe, expect, test } from "bun:test";
-import type { DaemonSet } from "../../src/api/types/apps.v1.ts";
-import type { Node, Pod } from "../../src/api/types/core.v1.ts";
-import { nodeFor, planScaling, statusAfter } from "../../src/control/autoscaler/plan.ts";
+import type { DaemonSet } from "#api/types/apps.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { nodeFor, planScaling, statusAfter } from "#control/autoscaler/plan.ts";
 import { factsOf, machine, node, pod, pool, startMs } from "./objects.ts";
 
 type Given = Parameters<typeof factsOf>[0];

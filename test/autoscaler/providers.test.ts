@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { NodePoolSpec } from "../../src/api/index.ts";
-import { createProviders } from "../../src/control/autoscaler/edge/index.ts";
-import { run, startScript, stopScript } from "../../src/control/autoscaler/edge/join.ts";
+import type { NodePoolSpec } from "#api/index.ts";
+import { createProviders } from "#control/autoscaler/providers/index.ts";
+import { run, startScript, stopScript } from "#control/autoscaler/providers/join.ts";
 import { until } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { machine, pool } from "./objects.ts";

@@ -1,7 +1,7 @@
 /** The documentation site in Chromium, served as the API server serves it. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { buildDocs } from "../../scripts/docs/site.ts";
-import { openSite, writeSite } from "../../src/lib/sites/edge.ts";
+import { buildDocs } from "#scripts/docs/site.ts";
+import { openSite, writeSite } from "#lib/sites/io.ts";
 import { accessibilityViolations, type Browser, findChromium, launchBrowser, type Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";

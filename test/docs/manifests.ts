@@ -1,5 +1,5 @@
 /** The YAML blocks of a page as objects that an API server can check. */
-import type { Block } from "../../scripts/docs/blocks.ts";
+import type { Block } from "#scripts/docs/blocks.ts";
 
 export interface Manifest {
   readonly place: string;

@@ -1,7 +1,7 @@
 /** The pages whose blocks are tested, and what a block means for the tests. CONTRIBUTING.md has the rules. */
 import { readFileSync } from "node:fs";
-import { type Block, readBlocks } from "../../scripts/docs/blocks.ts";
-import { programsOf, readScript, readTranscript, type Step } from "../../scripts/docs/shell.ts";
+import { type Block, readBlocks } from "#scripts/docs/blocks.ts";
+import { programsOf, readScript, readTranscript, type Step } from "#scripts/docs/shell.ts";
 
 export interface TestedPage {
   readonly file: string;

@@ -1,6 +1,6 @@
 /** Does what a page says, from top to bottom, as a reader would. */
-import type { Block } from "../../scripts/docs/blocks.ts";
-import type { Step } from "../../scripts/docs/shell.ts";
+import type { Block } from "#scripts/docs/blocks.ts";
+import type { Step } from "#scripts/docs/shell.ts";
 import { eventually } from "../support/eventually.ts";
 import { Machine, type MachineOptions, type Outcome } from "./machine.ts";
 import { invocationsOf, isRun, stepsOf } from "./pages.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { decisionsFile, homeFile, readNavigation } from "../../scripts/docs/navigation.ts";
-import { renderPage } from "../../scripts/docs/page.ts";
-import { buildDocs } from "../../scripts/docs/site.ts";
+import { decisionsFile, homeFile, readNavigation } from "#scripts/docs/navigation.ts";
+import { renderPage } from "#scripts/docs/page.ts";
+import { buildDocs } from "#scripts/docs/site.ts";
 
 const { files } = await buildDocs();
 const textOf = (path: string) => Buffer.from(files.get(path) ?? "").toString();

@@ -2,7 +2,7 @@
  * Services with addresses of their own, on three machines of one network segment. This process is a client beside them.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { Segment } from "../../src/lab/chaos/segment.ts";
+import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle, request } from "./harness.ts";
 import { selfImage } from "./images.ts";

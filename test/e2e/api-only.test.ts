@@ -4,8 +4,8 @@ import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatKubeconfig } from "../../src/app/config/kubeconfig.ts";
-import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
+import { formatKubeconfig } from "#app/config/kubeconfig.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, kubectlPath, obstacle, run } from "./harness.ts";
 

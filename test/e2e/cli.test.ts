@@ -1,5 +1,5 @@
 /** All commands of `agent`, with the arguments that users type. */
-import { kubernetesTag } from "../../src/api/index.ts";
+import { kubernetesTag } from "#api/index.ts";
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

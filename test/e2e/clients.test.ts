@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { builtGoProgram } from "../../scripts/go-programs.ts";
-import { installedPythonClients } from "../../scripts/python-clients.ts";
+import { builtGoProgram } from "#scripts/go-programs.ts";
+import { installedPythonClients } from "#scripts/python-clients.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { importBusybox } from "./images.ts";
 

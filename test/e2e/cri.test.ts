@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { cachedTool } from "../../scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { Containerd } from "../support/containerd.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, kubectlPath, obstacle } from "./harness.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { builtGoProgram } from "../../scripts/go-programs.ts";
+import { builtGoProgram } from "#scripts/go-programs.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";

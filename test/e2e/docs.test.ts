@@ -1,8 +1,8 @@
 /** Runs the commands of the documentation, and sends its manifests to an API server. CONTRIBUTING.md has the rules. */
 import { beforeAll, describe, expect, test } from "bun:test";
-import { cachedTool } from "../../scripts/tools.ts";
-import { Semaphore } from "../../src/lib/base/index.ts";
-import { kernelHas } from "../../src/lib/netlink/index.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { Semaphore } from "#lib/base/index.ts";
+import { kernelHas } from "#lib/netlink/index.ts";
 import { Machine, type MachineOptions } from "../docs/machine.ts";
 import { manifestsOf } from "../docs/manifests.ts";
 import { hasCommands, invocationsOf, isRun, pages as allPages, stepsOf, type TestedPage } from "../docs/pages.ts";

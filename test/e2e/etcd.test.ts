@@ -1,7 +1,7 @@
 /** The tools of etcd with the store of kubun, and kubun with etcd as its store. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { cachedTool } from "../../scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { createTestCertificates, type TestCertificates } from "../etcd/certificates.ts";
 import { EtcdProcess } from "../etcd/etcd-process.ts";
 import { eventually } from "../support/eventually.ts";

@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isPacketDelivered } from "../../src/app/checks/probes.ts";
-import { askHost } from "../../src/cli/deploy/https.ts";
-import { Segment } from "../../src/lab/chaos/segment.ts";
-import { RouteSocket } from "../../src/lib/netlink/index.ts";
+import { isPacketDelivered } from "#app/checks/probes.ts";
+import { askHost } from "#cli/deploy/https.ts";
+import { Segment } from "#lab/chaos/segment.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";

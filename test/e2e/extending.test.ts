@@ -1,10 +1,10 @@
 /** A pod behind a Service extends the API: as a webhook, and as an extension API server. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { createAuthority, issueCertificate, type KeyPair } from "../../src/lib/pki/index.ts";
+import { createAuthority, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
-import { Segment } from "../../src/lab/chaos/segment.ts";
+import { Segment } from "#lab/chaos/segment.ts";
 import { selfImage } from "./images.ts";
 
 const nowMs = Date.now();

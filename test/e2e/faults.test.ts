@@ -7,8 +7,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { mulberry32 } from "../../src/lib/base/fake-world.ts";
-import { NftBatch, NftSocket, RouteSocket } from "../../src/lib/netlink/index.ts";
+import { mulberry32 } from "#lib/base/fake-world.ts";
+import { NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { request as httpRequest } from "node:http";
 import { connect } from "node:tls";
-import { Segment } from "../../src/lab/chaos/segment.ts";
+import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { buildSelf } from "./images.ts";

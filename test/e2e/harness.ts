@@ -1,6 +1,6 @@
 /** What all end-to-end tests need: clusters in the network namespace of this process, and requests to them. */
 import { existsSync } from "node:fs";
-import { bringLoopbackUp } from "../../scripts/loopback.ts";
+import { bringLoopbackUp } from "#scripts/loopback.ts";
 import { agentPath, kubectlPath } from "../support/cluster.ts";
 
 export { agentPath, Cluster, kubectlPath, run } from "../support/cluster.ts";

@@ -4,7 +4,7 @@ import { request as httpRequest } from "node:http";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type PeerCertificate } from "node:tls";
-import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";

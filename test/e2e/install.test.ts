@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { architecture } from "../../src/app/index.ts";
-import { sha256OfFile } from "../../src/app/upgrade/binaries.ts";
+import { architecture } from "#app/index.ts";
+import { sha256OfFile } from "#app/upgrade/binaries.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, Cluster, obstacle } from "./harness.ts";

@@ -1,16 +1,9 @@
 /** Clusters of two machines with both IP families, and with IPv6 only. This process is a client beside them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import {
-  canonicalIp,
-  familyOf,
-  ipFamilies,
-  joinHostPort,
-  splitHostPort,
-  withoutMapping,
-} from "../../src/lib/base/index.ts";
-import type { Node, Pod, Service } from "../../src/api/types/core.v1.ts";
-import { Segment } from "../../src/lab/chaos/segment.ts";
-import { kernelHas, NftSocket, RouteSocket } from "../../src/lib/netlink/index.ts";
+import { canonicalIp, familyOf, ipFamilies, joinHostPort, splitHostPort, withoutMapping } from "#lib/base/index.ts";
+import type { Node, Pod, Service } from "#api/types/core.v1.ts";
+import { Segment } from "#lab/chaos/segment.ts";
+import { kernelHas, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, kubectlPath, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";

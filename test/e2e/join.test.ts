@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { cachedTool } from "../../scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 

@@ -1,11 +1,11 @@
 /** The versions of kubectl on this machine. Each has its own home directory, namespace and kubeconfig. */
-import { kubernetesRelease } from "../../src/api/index.ts";
+import { kubernetesRelease } from "#api/index.ts";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { type Cluster, kubectlPath, run } from "./harness.ts";
-import type { RunResult } from "../../scripts/run.ts";
+import type { RunResult } from "#scripts/run.ts";
 
 export interface KubectlVersion {
   /** `1.36` */

@@ -1,5 +1,5 @@
 /** The commands of kubectl. */
-import { kubernetesTag } from "../../src/api/index.ts";
+import { kubernetesTag } from "#api/index.ts";
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

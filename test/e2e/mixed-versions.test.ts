@@ -2,8 +2,8 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { lastLine, mustRun } from "../../scripts/run.ts";
-import { errorMessage, formatConflicts, formats } from "../../src/lib/base/index.ts";
+import { lastLine, mustRun } from "#scripts/run.ts";
+import { errorMessage, formatConflicts, formats } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, Cluster, obstacle } from "./harness.ts";

@@ -1,10 +1,10 @@
 /** NetworkPolicies between pods of a server and a worker, from the first packet of a pod on. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { NftBatch, NftSocket } from "../../src/lib/netlink/index.ts";
+import { NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { Segment } from "../../src/lab/chaos/segment.ts";
-import { inNetworkNamespace } from "../../src/lib/linux/edge/index.ts";
+import { Segment } from "#lab/chaos/segment.ts";
+import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 

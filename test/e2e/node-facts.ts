@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { parseYamlDocuments } from "../../src/api/index.ts";
-import { RouteSocket } from "../../src/lib/netlink/index.ts";
+import { parseYamlDocuments } from "#api/index.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import type { Cluster } from "../support/cluster.ts";
 

@@ -1,12 +1,12 @@
 /** A cluster of three machines on one network segment: pods and Services across machines, and the loss of a machine. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import type { Finding } from "../../src/app/index.ts";
+import type { Finding } from "#app/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { buildSelf, busyboxImage, busyboxTar, importBusybox, selfImage } from "./images.ts";
-import { Segment, type SegmentMachine } from "../../src/lab/chaos/segment.ts";
+import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
 
 const agentFlags = ["--log-level", "warn"];
 

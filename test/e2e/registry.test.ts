@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { cachedTool } from "../../scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxTar } from "./images.ts";

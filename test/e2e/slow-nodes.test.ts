@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { loadavg } from "node:os";
-import { Segment, type SegmentMachine } from "../../src/lab/chaos/segment.ts";
+import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { descendants } from "./node-facts.ts";

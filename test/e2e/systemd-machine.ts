@@ -1,7 +1,7 @@
 /** A real systemd in namespaces of its own. It shares the network and the temporary folder with the tests. */
 import { existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "../../src/lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { run } from "./harness.ts";

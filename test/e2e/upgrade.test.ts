@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { architecture, type UpgradeStatus } from "../../src/app/index.ts";
-import { sha256OfFile } from "../../src/app/upgrade/binaries.ts";
-import { Segment } from "../../src/lab/chaos/segment.ts";
+import { architecture, type UpgradeStatus } from "#app/index.ts";
+import { sha256OfFile } from "#app/upgrade/binaries.ts";
+import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createClientFromKubeconfig } from "../../src/api/client/index.ts";
-import { mount, mountPointsBelow, unmount, unmountTree } from "../../src/lib/linux/edge/index.ts";
-import { MS } from "../../src/lib/linux/index.ts";
+import { createClientFromKubeconfig } from "#api/client/index.ts";
+import { mount, mountPointsBelow, unmount, unmountTree } from "#lib/linux/io.ts";
+import { MS } from "#lib/linux/index.ts";
 import { driverName, playAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";

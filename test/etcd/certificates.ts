@@ -2,8 +2,8 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
-import type { KeyPair } from "../../src/lib/pki/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
+import type { KeyPair } from "#lib/pki/index.ts";
 
 export interface TestCertificates extends AsyncDisposable {
   readonly ca: KeyPair;

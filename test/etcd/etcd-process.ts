@@ -2,8 +2,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ToolName } from "../../scripts/tools.ts";
-import { ensureTool } from "../../scripts/tools.ts";
+import type { ToolName } from "#scripts/tools.ts";
+import { ensureTool } from "#scripts/tools.ts";
 import { freePorts } from "../support/free-ports.ts";
 
 /** The path of a program; undefined, with a message, when it cannot be fetched. */

@@ -1,9 +1,9 @@
 /** Stock etcdctl 3.5 against our server, over mTLS; and real etcd, restored from our snapshot. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { dirname, join } from "node:path";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { createEtcdStorage, serveEtcd } from "../../src/store/etcd/index.ts";
-import type { EtcdServer } from "../../src/store/etcd/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
+import type { EtcdServer } from "#store/etcd/index.ts";
 import { bytes, contents, createTestWorld, put, write } from "../conformance/storage/harness.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";

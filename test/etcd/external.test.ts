@@ -1,9 +1,9 @@
 /** An external etcd with TLS, with failures, and with several members. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { createEtcdStorage, serveEtcd } from "../../src/store/etcd/index.ts";
-import type { EtcdStorage } from "../../src/store/etcd/index.ts";
-import { createMemoryStorage, StorageError } from "../../src/store/mvcc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
+import type { EtcdStorage } from "#store/etcd/index.ts";
+import { createMemoryStorage, StorageError } from "#store/mvcc/index.ts";
 import { createTestWorld, put, Recorder, text, write } from "../conformance/storage/harness.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";

@@ -1,6 +1,6 @@
 /** A storage in memory that can list its leases, for the etcd API. */
-import type { World } from "../../src/lib/base/index.ts";
-import { Replica, Store } from "../../src/store/mvcc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { Replica, Store } from "#store/mvcc/index.ts";
 
 export function createLeasedStorage(world: Pick<World, "clock" | "random" | "log">): Replica {
   const replica = new Replica(world, new Store(), {

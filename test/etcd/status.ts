@@ -1,4 +1,4 @@
-import type { EtcdStatus } from "../../src/store/etcd/index.ts";
+import type { EtcdStatus } from "#store/etcd/index.ts";
 
 /** The status of a single member. */
 export const etcdStatus: EtcdStatus = {

@@ -1,6 +1,6 @@
 /** Starts the extension server of `server.ts` as a process and stops it. */
 import { join } from "node:path";
-import { issueCertificate, type KeyPair } from "../../src/lib/pki/index.ts";
+import { issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 
 export interface ExtensionProcess extends AsyncDisposable {
   readonly port: number;

@@ -5,12 +5,12 @@
  *   FUZZ_SEEDS=200 bun test test/fuzz/api.test.ts  runs seeds 1 to 200
  */
 import { afterAll, expect, test } from "bun:test";
-import { decodeBody, resources } from "../../src/api/index.ts";
-import type { UserInfo } from "../../src/apiserver/index.ts";
-import { claimPrefix, prefixEnd } from "../../src/apiserver/registry/keys.ts";
-import { SeededRandom } from "../../src/lab/sim/index.ts";
-import { systemClock, systemRandom } from "../../src/lib/base/edge.ts";
-import type { LogFields, Logger, World } from "../../src/lib/base/index.ts";
+import { decodeBody, resources } from "#api/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { claimPrefix, prefixEnd } from "#apiserver/registry/keys.ts";
+import { SeededRandom } from "#lab/sim/index.ts";
+import { systemClock, systemRandom } from "#lib/base/io.ts";
+import type { LogFields, Logger, World } from "#lib/base/index.ts";
 import { admin, readWatch, startServer, type TestServer, type WatchReader } from "../integration/apiserver/harness.ts";
 import { samples, type Loose } from "./objects.ts";
 import { nextRequest, type FuzzRequest } from "./requests.ts";

@@ -1,7 +1,7 @@
 /** Defects that fuzzing and attacks have found, each with the smallest request that shows it. */
 import { describe, expect, test } from "bun:test";
-import { resources } from "../../src/api/index.ts";
-import type { UserInfo } from "../../src/apiserver/index.ts";
+import { resources } from "#api/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "../integration/apiserver/fixtures.ts";
 import { startServer, type CallOptions, type TestServer } from "../integration/apiserver/harness.ts";
 

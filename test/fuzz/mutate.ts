@@ -1,5 +1,5 @@
 /** Changes of values and bytes before they are sent. */
-import type { SeededRandom } from "../../src/lab/sim/index.ts";
+import type { SeededRandom } from "#lab/sim/index.ts";
 import type { Loose } from "./objects.ts";
 
 /** Placeholder for the key `__proto__`, which object literals cannot contain. `jsonText` replaces it. */

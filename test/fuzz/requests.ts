@@ -1,6 +1,6 @@
 /** Random requests that are mostly valid, usually with one mistake. */
-import { dumpYaml, encodeBody } from "../../src/api/index.ts";
-import type { SeededRandom } from "../../src/lab/sim/index.ts";
+import { dumpYaml, encodeBody } from "#api/index.ts";
+import type { SeededRandom } from "#lab/sim/index.ts";
 import { corrupt, jsonText, jsonTricks, mutate, yamlTricks } from "./mutate.ts";
 import { reviews, samples, type Loose, type Sample } from "./objects.ts";
 

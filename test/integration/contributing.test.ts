@@ -58,7 +58,7 @@ test("the examples are formatted and have the right types", async () => {
 
 const { addNode, newDeployment, newNode, newPod, startCluster }: typeof import("./controllers/cluster.ts") =
   await import(join(copy, "test/integration/controllers/cluster.ts"));
-const { resourceReferences }: typeof import("../../src/api/client/index.ts") = await import(
+const { resourceReferences }: typeof import("#api/client/index.ts") = await import(
   join(copy, "src/api/client/index.ts")
 );
 

@@ -2,9 +2,9 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { run } from "../../scripts/run.ts";
-import { architecture } from "../../src/app/index.ts";
-import { readRelease } from "../../src/cli/arguments/release.ts";
+import { run } from "#scripts/run.ts";
+import { architecture } from "#app/index.ts";
+import { readRelease } from "#cli/arguments/release.ts";
 import { testFolder } from "../support/test-folder.ts";
 
 const root = testFolder();

@@ -1,7 +1,7 @@
 /** Certificates of members. They are kept for the whole process, because creating them is slow. */
-import type { PeerTls } from "../../src/store/member/index.ts";
-import { peerCertificate } from "../../src/store/member/index.ts";
-import { createAuthority, issueCertificate } from "../../src/lib/pki/index.ts";
+import type { PeerTls } from "#store/member/index.ts";
+import { peerCertificate } from "#store/member/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 
 const nowMs = Date.now();
 const authorities = new Map<string, Promise<{ readonly certificate: string; readonly key: string }>>();

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { MemberStatus } from "../../src/store/member/index.ts";
+import type { MemberStatus } from "#store/member/index.ts";
 import { peerTls } from "./certificates.ts";
 import type { MemberSetup } from "./member-main.ts";
 import { freePorts } from "../support/free-ports.ts";

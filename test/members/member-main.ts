@@ -3,10 +3,10 @@
  * as JSON. Writes `ready` when it serves etcd's API. Then answers each line `status`, `lag`, `load PLAN` or `block MS`
  * with a line of JSON. Ends when its input ends.
  */
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { serveEtcd } from "../../src/store/etcd/index.ts";
-import { createFileDisk, createPeerTransport, openMember, startConsensusThread } from "../../src/store/member/index.ts";
-import type { Member, MemberOrigin, PeerTls } from "../../src/store/member/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { serveEtcd } from "#store/etcd/index.ts";
+import { createFileDisk, createPeerTransport, openMember, startConsensusThread } from "#store/member/index.ts";
+import type { Member, MemberOrigin, PeerTls } from "#store/member/index.ts";
 import { etcdStatus } from "../etcd/status.ts";
 
 export interface MemberSetup {

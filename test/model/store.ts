@@ -2,7 +2,7 @@
  * The reference implementation of `Storage`, as simple as possible: a list of all events, from which everything else is
  * computed. It is slow, and short enough to be checked by reading.
  */
-import { StorageError } from "../../src/store/mvcc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import type {
   Compare,
   KeyValue,
@@ -13,7 +13,7 @@ import type {
   StorageEvent,
   TxnRequest,
   TxnResponse,
-} from "../../src/store/mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 
 interface RevisedEvent {
   readonly revision: number;

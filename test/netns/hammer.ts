@@ -5,7 +5,7 @@
  *     of JSON: { connects, failures, slowestMs, repeatedSyns }
  */
 import { openSync, readFileSync } from "node:fs";
-import { setNetworkNamespace } from "../../src/lib/linux/edge/index.ts";
+import { setNetworkNamespace } from "#lib/linux/io.ts";
 
 export interface HammerReport {
   readonly connects: number;

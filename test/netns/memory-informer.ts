@@ -1,7 +1,7 @@
 /** An informer whose objects come from the test. */
-import { keyOf, type KubeObject } from "../../src/api/index.ts";
-import type { Informer, InformerChange } from "../../src/api/client/index.ts";
-import { InformerCache } from "../../src/api/client/informer/informer-cache.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
+import type { Informer, InformerChange } from "#api/client/index.ts";
+import { InformerCache } from "#api/client/informer/informer-cache.ts";
 
 export class MemoryInformer<T extends KubeObject> implements Informer<T> {
   readonly #cache = new InformerCache<T>();

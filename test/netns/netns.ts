@@ -3,12 +3,12 @@
  * need no helper processes and no waiting. The kernel finishes TCP handshakes without an accept, and everything here is
  * on one machine: what has been sent has arrived.
  */
-import { familyOf, formatIpBytes, hostCidr, ipBytes, withoutMapping } from "../../src/lib/base/index.ts";
+import { familyOf, formatIpBytes, hostCidr, ipBytes, withoutMapping } from "#lib/base/index.ts";
 import { dlopen, FFIType, ptr, read, type Pointer } from "bun:ffi";
 import { closeSync, openSync } from "node:fs";
-import { errnoName } from "../../src/lib/linux/index.ts";
-import { RouteSocket } from "../../src/lib/netlink/index.ts";
-import { inNetworkNamespace, unshareNetworkNamespace } from "../../src/lib/linux/edge/index.ts";
+import { errnoName } from "#lib/linux/index.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
+import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
 
 export const isRoot = process.getuid?.() === 0;
 if (!isRoot) console.log("skipped: tests in network namespaces need root");

@@ -1,7 +1,7 @@
 /** Creates Services and EndpointSlices with one line each. */
-import { familyOf } from "../../src/lib/base/index.ts";
-import type { Service, ServicePort, ServiceSpec } from "../../src/api/types/core.v1.ts";
-import type { EndpointConditions, EndpointHints, EndpointSlice } from "../../src/api/types/discovery.v1.ts";
+import { familyOf } from "#lib/base/index.ts";
+import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
+import type { EndpointConditions, EndpointHints, EndpointSlice } from "#api/types/discovery.v1.ts";
 
 export const testNode = "node-1";
 

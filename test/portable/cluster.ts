@@ -1,17 +1,17 @@
 /**
- * A cluster without edges: API server over a store in memory, controllers, scheduler, and a kubelet with simulated containers.
+ * A cluster without I/O: API server over a store in memory, controllers, scheduler, and a kubelet with simulated containers.
  * It runs on any JavaScript runtime. Applies a Deployment and prints its pods once all of them are Running.
  */
 import { generateKeyPairSync } from "node:crypto";
-import { type Client, createClient, resourceReferences } from "../../src/api/client/index.ts";
-import { resources } from "../../src/api/index.ts";
-import { createApiServer, type UserInfo } from "../../src/apiserver/index.ts";
-import { controllerPermissions, startControllers } from "../../src/control/controllers/index.ts";
-import { startScheduler } from "../../src/control/scheduler/index.ts";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { createKubelet, createMemoryHost } from "../../src/node/kubelet/index.ts";
-import { createSimulatedRuntime } from "../../src/node/runtime/index.ts";
-import { createMemoryStorage } from "../../src/store/mvcc/index.ts";
+import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
+import { resources } from "#api/index.ts";
+import { createApiServer, type UserInfo } from "#apiserver/index.ts";
+import { controllerPermissions, startControllers } from "#control/controllers/index.ts";
+import { startScheduler } from "#control/scheduler/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createKubelet, createMemoryHost } from "#node/kubelet/index.ts";
+import { createSimulatedRuntime } from "#node/runtime/index.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 
 const replicas = 3;
 const world = createSystemWorld({ level: "error" });

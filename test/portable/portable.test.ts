@@ -1,7 +1,7 @@
-/** Everything but the edges runs unchanged on Bun, Deno and Node: `cluster.ts` brings up a Deployment on each of them. */
+/** Everything but the files with I/O runs unchanged on Bun, Deno and Node: `cluster.ts` brings up a Deployment on each of them. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { ensureRuntime } from "../../scripts/tools.ts";
+import { ensureRuntime } from "#scripts/tools.ts";
 import { testFolder } from "../support/test-folder.ts";
 
 const cluster = join(import.meta.dir, "cluster.ts");

@@ -2,8 +2,8 @@
  * Raft members in one process, for the scripts of test/testdata/raft. Messages wait in one queue and are delivered in
  * order, unless a partition drops them. Each command returns its transcript.
  */
-import { Sessions } from "../../src/store/member/consensus/sessions.ts";
-import { none, Raft } from "../../src/store/raft/index.ts";
+import { Sessions } from "#store/member/consensus/sessions.ts";
+import { none, Raft } from "#store/raft/index.ts";
 import type {
   Configuration,
   Entry,
@@ -13,7 +13,7 @@ import type {
   Persist,
   Ready,
   SnapshotMeta,
-} from "../../src/store/raft/index.ts";
+} from "#store/raft/index.ts";
 
 interface Member {
   raft: Raft;

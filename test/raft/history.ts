@@ -3,10 +3,10 @@
  * delayed and reordered; members are cut off, added and removed; leadership is transferred. After each step the safety
  * properties of the thesis (§3.2) are checked. The seed decides how often each of these happens.
  */
-import { assert } from "../../src/lib/base/index.ts";
-import { isSettled, Sessions } from "../../src/store/member/consensus/sessions.ts";
-import type { SavedSession } from "../../src/store/member/consensus/sessions.ts";
-import { isMembershipOf, members, Raft } from "../../src/store/raft/index.ts";
+import { assert } from "#lib/base/index.ts";
+import { isSettled, Sessions } from "#store/member/consensus/sessions.ts";
+import type { SavedSession } from "#store/member/consensus/sessions.ts";
+import { isMembershipOf, members, Raft } from "#store/raft/index.ts";
 import type {
   Configuration,
   Entry,
@@ -16,7 +16,7 @@ import type {
   Message,
   Persist,
   SnapshotMeta,
-} from "../../src/store/raft/index.ts";
+} from "#store/raft/index.ts";
 import { seededRandom } from "../conformance/storage/harness.ts";
 
 interface Snapshot {

@@ -3,18 +3,18 @@
  * plain plan moves pods while it looks for victims, which would make the engine refresh its tables, and so hide
  * mistakes in them.
  */
-import { selectorFromLabels, type Selector } from "../../src/api/index.ts";
-import type { Pod } from "../../src/api/types/core.v1.ts";
-import { ClusterState } from "../../src/control/scheduler/state/cluster-state.ts";
-import { testDevices } from "../../src/control/scheduler/devices/test-devices.ts";
-import type { Decision } from "../../src/control/scheduler/decision/decision.ts";
-import { evicted } from "../../src/control/scheduler/preemption/evict.ts";
-import type { Profile } from "../../src/control/scheduler/configuration/profile.ts";
-import { plugins } from "../../src/control/scheduler/plugins/index.ts";
-import type { Plugin } from "../../src/control/scheduler/plugins/plugin.ts";
-import { plan } from "../../src/control/scheduler/plain/plan.ts";
-import type { PodTemplate } from "../../src/control/scheduler/state/pod-template.ts";
-import { testState } from "../../src/control/scheduler/test-objects.ts";
+import { selectorFromLabels, type Selector } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { ClusterState } from "#control/scheduler/state/cluster-state.ts";
+import { testDevices } from "#control/scheduler/devices/test-devices.ts";
+import type { Decision } from "#control/scheduler/decision/decision.ts";
+import { evicted } from "#control/scheduler/preemption/evict.ts";
+import type { Profile } from "#control/scheduler/configuration/profile.ts";
+import { plugins } from "#control/scheduler/plugins/index.ts";
+import type { Plugin } from "#control/scheduler/plugins/plugin.ts";
+import { plan } from "#control/scheduler/plain/plan.ts";
+import type { PodTemplate } from "#control/scheduler/state/pod-template.ts";
+import { testState } from "#control/scheduler/test-objects.ts";
 import type { Case, Step } from "./random-cluster.ts";
 import { pluginOf } from "./random-plugin.ts";
 import { storageWith } from "./random-storage.ts";

@@ -14,11 +14,11 @@ import type {
   Taint,
   Toleration,
   TopologySpreadConstraint,
-} from "../../src/api/types/core.v1.ts";
-import type { LabelSelector } from "../../src/api/types/meta.v1.ts";
-import type { PodDisruptionBudget } from "../../src/api/types/policy.v1.ts";
-import { defaultProfile } from "../../src/control/scheduler/configuration/default-profile.ts";
-import type { Profile, ScoringStrategy } from "../../src/control/scheduler/configuration/profile.ts";
+} from "#api/types/core.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
+import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
+import { defaultProfile } from "#control/scheduler/configuration/default-profile.ts";
+import type { Profile, ScoringStrategy } from "#control/scheduler/configuration/profile.ts";
 import { claimNames, randomDevices, type RandomDevices } from "./random-devices.ts";
 import { randomPlugin, type RandomPlugin } from "./random-plugin.ts";
 import { randomLimits, volumeClaimNames } from "./random-storage.ts";

@@ -1,7 +1,7 @@
 /** Random devices and ResourceClaims; some of the claims are allocated. */
 import fc from "fast-check";
-import type { DeviceRequest, ResourceClaim, ResourceSlice } from "../../src/api/types/resource.v1.ts";
-import { testClaim, testDriver, testRequest, testSlice } from "../../src/control/scheduler/devices/test-devices.ts";
+import type { DeviceRequest, ResourceClaim, ResourceSlice } from "#api/types/resource.v1.ts";
+import { testClaim, testDriver, testRequest, testSlice } from "#control/scheduler/devices/test-devices.ts";
 
 export interface RandomDevices {
   readonly slices: readonly ResourceSlice[];

@@ -3,8 +3,8 @@
  * answers depend on things that no table of the engine follows, such as the UID of the pod and the pods of all nodes.
  */
 import fc from "fast-check";
-import { hashName } from "../../src/control/scheduler/decision/tie-break.ts";
-import { proportional, type Plugin } from "../../src/control/scheduler/plugins/plugin.ts";
+import { hashName } from "#control/scheduler/decision/tie-break.ts";
+import { proportional, type Plugin } from "#control/scheduler/plugins/plugin.ts";
 
 export interface RandomPlugin {
   /**

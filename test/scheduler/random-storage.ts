@@ -1,8 +1,8 @@
 /** PersistentVolumeClaims that random pods use. Claims and volumes are fixed; only the limits of nodes are random. */
 import fc from "fast-check";
-import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "../../src/api/types/core.v1.ts";
-import type { StorageClass } from "../../src/api/types/storage.v1.ts";
-import type { StorageLister } from "../../src/control/scheduler/storage/claims.ts";
+import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "#api/types/core.v1.ts";
+import type { StorageClass } from "#api/types/storage.v1.ts";
+import type { StorageLister } from "#control/scheduler/storage/claims.ts";
 
 const driver = "example.test/disk";
 const csi = (name: string): PersistentVolumeSpec => ({ csi: { driver, volumeHandle: name } });

@@ -1,11 +1,11 @@
 /** Simulated clusters with faults and changes, and their state afterwards. `SEEDS=n` runs more, from `FROM` on. */
 import { describe, expect, test } from "bun:test";
-import { findCondition, isConditionTrue } from "../../src/api/index.ts";
-import type { DaemonSet, Deployment, StatefulSet } from "../../src/api/types/apps.v1.ts";
-import type { Job } from "../../src/api/types/batch.v1.ts";
-import type { Pod, PodSpec } from "../../src/api/types/core.v1.ts";
-import { findViolations } from "../../src/lab/bench/invariants.ts";
-import { resourceReferences } from "../../src/api/client/index.ts";
+import { findCondition, isConditionTrue } from "#api/index.ts";
+import type { DaemonSet, Deployment, StatefulSet } from "#api/types/apps.v1.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { Pod, PodSpec } from "#api/types/core.v1.ts";
+import { findViolations } from "#lab/bench/invariants.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { badImage, ClusterLife, jobImage, workloadResources } from "./cluster-life.ts";
 
 const { SEEDS, FROM } = process.env;

@@ -2,12 +2,12 @@
  * A whole cluster in simulated time: the real API server, controllers and scheduler, and hollow nodes with random faults.
  * Minutes of simulated time take a second.
  */
-import type { KubeObject } from "../../src/api/index.ts";
-import type { Pod } from "../../src/api/types/core.v1.ts";
-import type { World } from "../../src/lib/base/index.ts";
-import { createFakeWorld, type FakeWorld } from "../../src/lib/base/fake-world.ts";
-import { createClient, type ResourceReference, resourceReferences } from "../../src/api/client/index.ts";
-import { type HollowNodes, type PodLife, startHollowNodes, troubledLives } from "../../src/lab/hollow/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
+import { createClient, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { type HollowNodes, type PodLife, startHollowNodes, troubledLives } from "#lab/hollow/index.ts";
 import { admin } from "../integration/apiserver/harness.ts";
 import { startCluster, type TestCluster } from "../integration/controllers/cluster.ts";
 

@@ -3,8 +3,8 @@
  * src/lab/sim/README.md lists defects that cannot occur here.
  */
 import { expect, test } from "bun:test";
-import { simulate } from "../../src/lab/sim/index.ts";
-import type { Profile } from "../../src/lab/sim/index.ts";
+import { simulate } from "#lab/sim/index.ts";
+import type { Profile } from "#lab/sim/index.ts";
 
 type Overrides = Partial<Omit<Profile, "network" | "disk" | "faults">> & {
   readonly [Part in "network" | "disk" | "faults"]?: Partial<Profile[Part]>;

@@ -1,6 +1,6 @@
 /** Random simulations. `SEEDS=n` runs more, from `FROM` on. `npm run sim` runs them from the command line. */
 import { expect, test } from "bun:test";
-import { runSimulations, simulate } from "../../src/lab/sim/index.ts";
+import { runSimulations, simulate } from "#lab/sim/index.ts";
 
 const { SEEDS, FROM } = process.env;
 const seeds = Number(SEEDS ?? 100);

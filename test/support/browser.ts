@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { debianArchitecture, ensureTool } from "../../scripts/tools.ts";
+import { debianArchitecture, ensureTool } from "#scripts/tools.ts";
 
 export type { Browser, Page };
 

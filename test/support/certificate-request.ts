@@ -1,7 +1,7 @@
 /** CertificateSigningRequests with real keys. */
 import "reflect-metadata";
 import { Pkcs10CertificateRequestGenerator } from "@peculiar/x509";
-import type { CertificateSigningRequest, KeyUsage } from "../../src/api/types/certificates.v1.ts";
+import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificates.v1.ts";
 
 export type Subject = readonly Readonly<Record<string, string[]>>[];
 

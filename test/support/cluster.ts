@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { run as runProgram, type RunOptions, type RunResult } from "../../scripts/run.ts";
+import { run as runProgram, type RunOptions, type RunResult } from "#scripts/run.ts";
 
 export const agentPath = resolve(process.env.KUBUN_AGENT ?? "dist/agent");
 export const kubectlPath = process.env.KUBUN_KUBECTL;

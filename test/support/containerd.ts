@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { run } from "../../scripts/run.ts";
-import { kill, unmountTree } from "../../src/lib/linux/edge/index.ts";
-import { fileEntry, writeTar } from "../../src/lib/tar/index.ts";
+import { run } from "#scripts/run.ts";
+import { kill, unmountTree } from "#lib/linux/io.ts";
+import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { eventually } from "./eventually.ts";
 import { testFolder } from "./test-folder.ts";
 

@@ -1,11 +1,11 @@
 /** A CSI driver for tests: the Node service with its registration, and an attacher. It checks the order of the calls. */
 import * as grpc from "@grpc/grpc-js";
-import { type Client, createInformer, resourceReferences } from "../../src/api/client/index.ts";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { type ClientMethod, type Init, type MessageOf, RpcError } from "../../src/lib/grpc/index.ts";
-import type { PluginCall } from "../../src/node/kubelet/plugins/plugin-call.ts";
-import { getInfo, notifyRegistrationStatus } from "../../src/node/kubelet/plugins/registration-api.ts";
-import { nodeCapabilities, nodeService } from "../../src/node/kubelet/storage/csi/node-api.ts";
+import { type Client, createInformer, resourceReferences } from "#api/client/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { type ClientMethod, type Init, type MessageOf, RpcError } from "#lib/grpc/index.ts";
+import type { PluginCall } from "#node/kubelet/plugins/plugin-call.ts";
+import { getInfo, notifyRegistrationStatus } from "#node/kubelet/plugins/registration-api.ts";
+import { nodeCapabilities, nodeService } from "#node/kubelet/storage/csi/node-api.ts";
 
 export const driverName = "disks.example.com";
 

@@ -1,7 +1,7 @@
 /** A clock that only the program under test sees, by the tool `faketime`. Timers are not affected. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { cachedTool } from "../../scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { testFolder } from "./test-folder.ts";
 
 export class MovableClock {

@@ -1,7 +1,7 @@
 /** A signer of PodCertificateRequests. */
-import { formatTime } from "../../src/api/index.ts";
-import type { PodCertificateRequest } from "../../src/api/types/certificates.v1.ts";
-import { createAuthority, describeCertificate, signCertificateRequest } from "../../src/lib/pki/index.ts";
+import { formatTime } from "#api/index.ts";
+import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
+import { createAuthority, describeCertificate, signCertificateRequest } from "#lib/pki/index.ts";
 
 export const signerName = "example.com/pods";
 

@@ -3,9 +3,9 @@ import { expect } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createSystemWorld } from "../../src/lib/base/edge.ts";
-import { EmbeddedImageService, type EmbeddedImagesOptions } from "../../src/node/runtime/images/edge/service.ts";
-import { RuntimeError } from "../../src/node/runtime/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { EmbeddedImageService, type EmbeddedImagesOptions } from "#node/runtime/images/service.ts";
+import { RuntimeError } from "#node/runtime/index.ts";
 import { testAgentCommand } from "../conformance/runtime/embedded-harness.ts";
 import { testFolder } from "./test-folder.ts";
 

@@ -1,6 +1,6 @@
 /** The conformance suite of the Gateway API. It reads from the status of the GatewayClass which features to test. */
 import { readFileSync } from "node:fs";
-import { gatewayAddress } from "../../../src/lab/chaos/index.ts";
+import { gatewayAddress } from "#lab/chaos/index.ts";
 import { mustRun } from "../../run.ts";
 import { programPath } from "../programs.ts";
 import type { SpecResult } from "../report.ts";

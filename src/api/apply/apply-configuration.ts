@@ -1,5 +1,5 @@
 /** Server-side apply of one request: check the configuration, merge it into the object, record who owns what. */
-import { cloneJson, type JsonObject } from "../../lib/base/index.ts";
+import { cloneJson, type JsonObject } from "#lib/base/index.ts";
 import { decodePatched } from "../codec/decode.ts";
 import { groupVersion, type KubeObject } from "../meta/object.ts";
 import { badRequest } from "../meta/status.ts";

@@ -1,7 +1,7 @@
 /**
  * Apply configurations from MutatingAdmissionPolicies: merged like those of clients, but no manager owns the fields.
  */
-import { isJsonObject, type JsonObject } from "../../lib/base/index.ts";
+import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { PatchError } from "../patch/errors.ts";
 import type { StructType, Type } from "../schema/index.ts";

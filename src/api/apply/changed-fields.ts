@@ -1,5 +1,5 @@
 /** Tells whether a manager wrote a change, from two versions of an object and the fields that the manager has. */
-import { equalJson, getKey, isJsonObject } from "../../lib/base/index.ts";
+import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import { type FieldSet, isEmpty } from "./field-set.ts";
 import type { PathElement } from "./path-element.ts";
 

@@ -1,5 +1,5 @@
 /** Compares two states of an object. The result is three sets of fields: removed, modified, added. */
-import { getKey, equalJson, isJsonObject } from "../../lib/base/index.ts";
+import { getKey, equalJson, isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { type PathElement, fieldElement, sortElements } from "./path-element.ts";
 import { entryOf, type FieldSet, none, withoutTrees } from "./field-set.ts";

@@ -2,7 +2,7 @@
  * Decisions that need objects in other API versions. A decision yields each conversion and receives the converted
  * object, so that it stays pure although a webhook may have to convert.
  */
-import type { JsonObject } from "../../lib/base/index.ts";
+import type { JsonObject } from "#lib/base/index.ts";
 
 export interface Conversion {
   readonly object: JsonObject;

@@ -1,5 +1,5 @@
 /** Field sets as JSON. The text of sets that many objects share is kept. */
-import { Memo } from "../../lib/base/index.ts";
+import { Memo } from "#lib/base/index.ts";
 import type { PathElement } from "./path-element.ts";
 import type { FieldSet } from "./field-set.ts";
 

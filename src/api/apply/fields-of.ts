@@ -1,5 +1,5 @@
 /** The fields that an apply configuration sets. The applier owns them afterwards. */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { type PathElement, fieldElement, sortElements } from "./path-element.ts";
 import { entryOf, type FieldSet, none } from "./field-set.ts";

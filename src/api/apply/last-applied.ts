@@ -3,7 +3,7 @@
  * Fields that still have the value from the annotation belong to kubectl, even if managedFields names another manager.
  * This holds for the manager `kubectl` only.
  */
-import { isJsonObject, type JsonObject } from "../../lib/base/index.ts";
+import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import { canonicalJson } from "../meta/hash.ts";
 import { validateAnnotations } from "../meta/validate-meta.ts";
 import type { KubeObject } from "../meta/object.ts";

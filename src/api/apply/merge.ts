@@ -1,5 +1,5 @@
 /** Merges an apply configuration into an object. */
-import { getKey, type JsonObject, setKey, isJsonObject } from "../../lib/base/index.ts";
+import { getKey, type JsonObject, setKey, isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import type { PathElement } from "./path-element.ts";
 import {

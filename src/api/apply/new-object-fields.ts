@@ -2,7 +2,7 @@
  * The fields of new objects. Most new objects come from templates and differ only in their values. Objects with the
  * same outline (fields and keys, without values) have the same fields, so the set and its text are kept by outline.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { compare } from "./compare.ts";
 import { difference, type FieldSet, union, withoutTrees } from "./field-set.ts";

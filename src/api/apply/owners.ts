@@ -1,5 +1,5 @@
 /** Reads and writes managedFields: which manager owns which fields, since when, and in which API version. */
-import { equalJson } from "../../lib/base/index.ts";
+import { equalJson } from "#lib/base/index.ts";
 import type { ManagedFieldsEntry } from "../types/meta.v1.ts";
 import { type FieldSet, isEmpty, none, readFieldSet, unionOfAll } from "./field-set.ts";
 import { textOfFields } from "./field-set-json.ts";

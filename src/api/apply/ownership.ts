@@ -3,7 +3,7 @@
  * its configuration and gives up those that it no longer contains; changing fields of other managers is a conflict,
  * unless the apply is forced.
  */
-import { equalJson, type JsonObject } from "../../lib/base/index.ts";
+import { equalJson, type JsonObject } from "#lib/base/index.ts";
 import { convert, type WithConversions } from "./conversion.ts";
 import { type Comparison, compare, without } from "./compare.ts";
 import {

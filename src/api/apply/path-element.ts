@@ -5,7 +5,7 @@
  *   k:{"name":"x"}  the element of a list that has these keys
  *   v:"x"           the element of a set that has this value
  */
-import { Memo } from "../../lib/base/index.ts";
+import { Memo } from "#lib/base/index.ts";
 
 export type PathElement = string;
 

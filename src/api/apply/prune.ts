@@ -1,5 +1,5 @@
 /** Removes fields that the applier's last configuration had and the new one lacks, unless another manager owns them. */
-import { type JsonObject } from "../../lib/base/index.ts";
+import { type JsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { convert, type WithConversions } from "./conversion.ts";
 import { difference, type FieldSet, intersection, isEmpty, none, union } from "./field-set.ts";

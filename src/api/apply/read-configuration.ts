@@ -1,5 +1,5 @@
 /** Reads the body of an apply request: a partial object in YAML or JSON. */
-import { isJsonObject, type JsonObject } from "../../lib/base/index.ts";
+import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeys } from "../codec/json-scan.ts";
 import { countKeysOf } from "../codec/read-object.ts";

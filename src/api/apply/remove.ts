@@ -1,5 +1,5 @@
 /** Removes fields from an object, or everything but some fields. */
-import { type JsonObject, setKey, isJsonObject } from "../../lib/base/index.ts";
+import { type JsonObject, setKey, isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { type PathElement, fieldElement } from "./path-element.ts";
 import { below, type FieldSet, hasBelow, leavesOf, none, owns } from "./field-set.ts";

@@ -2,7 +2,7 @@
  * How values merge, derived from types and their markers: atomically, by field, by key or by element. Each shape is
  * made once and kept with its type.
  */
-import { Memo, isJsonObject } from "../../lib/base/index.ts";
+import { Memo, isJsonObject } from "#lib/base/index.ts";
 import { zeroScalar } from "../codec/scalars.ts";
 import type { Field, ListType, StructType, Type } from "../schema/index.ts";
 import { type PathElement, fieldElement, keyedElement, valueElement } from "./path-element.ts";

@@ -2,7 +2,7 @@
  * Checks an apply configuration against its type: unknown fields, values of the wrong type, and list elements with the
  * same key. Messages are upstream's.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import type { Field, Scalar, StructType, Type } from "../schema/index.ts";
 import { fieldElement, printElement } from "./path-element.ts";
 import { elementOf, type ListShape, shapeOfField } from "./shape.ts";

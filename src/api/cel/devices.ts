@@ -1,5 +1,5 @@
 /** Variables of expressions that select devices (KEP-4381): `device.attributes["gpu.example.com"].model == "a"`. */
-import type { Device, DeviceAttribute } from "../types/resource.v1.ts";
+import type { Device, DeviceAttribute } from "#api/types/resource.v1.ts";
 import type { Environment } from "./environment.ts";
 import { EvaluationError } from "./errors.ts";
 import { kubernetesFunctions } from "./library/index.ts";

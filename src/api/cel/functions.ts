@@ -2,7 +2,7 @@
  * Definitions of functions, methods and operators by signature, in the notation of CEL's documentation. A name can have
  * several signatures (overloads). The types of the arguments choose the overload, or their values if the type is `dyn`.
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import {
   boolType,
   bytesType,

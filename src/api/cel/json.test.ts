@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { typeOfKind } from "../index.ts";
+import { typeOfKind } from "#api/index.ts";
 import {
   Budget,
   celTypeOf,

@@ -1,4 +1,4 @@
-import type { StructType, Type } from "../index.ts";
+import type { StructType, Type } from "#api/index.ts";
 import {
   boolType,
   bytesType,

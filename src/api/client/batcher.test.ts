@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { isReason } from "../index.ts";
+import { isReason } from "#api/index.ts";
 import { batched, type BatchAnswer } from "./batcher.ts";
 
 type ItemAnswer = Awaited<BatchAnswer["items"][number]>;

@@ -4,8 +4,8 @@
  *
  *   write ──► gathering ──end of the turn──► POST …/batch ──► each promise by itself
  */
-import { ApiError } from "../index.ts";
-import type { Status } from "../types/meta.v1.ts";
+import { ApiError } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 
 /** Resolves with the body of the answer. Rejects with an ApiError if the answer is a Status. */
 export type SendJson = <R>(method: string, path: string, body: unknown, contentType?: string) => Promise<R>;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { ApiError } from "../index.ts";
+import { ApiError } from "#api/index.ts";
 import { createClient } from "./client.ts";
 import { resourceReferences } from "./resources.ts";
 

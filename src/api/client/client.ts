@@ -7,8 +7,8 @@ import {
   type LocalEvent,
   sendLocalObject,
   acceptLocalObjects,
-} from "../index.ts";
-import type { Status } from "../types/meta.v1.ts";
+} from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import { type AfterTurn, type BatchAnswer, batched, type SendBatch, type SendJson } from "./batcher.ts";
 import { apiVersionOf } from "./resources.ts";
 import type {

@@ -1,6 +1,6 @@
 /** The kinds that the API server serves: one request for the core group, and one for all other groups. */
-import type { KubeObject } from "../index.ts";
-import type { APIGroupDiscoveryList } from "../types/apidiscovery.v2.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { APIGroupDiscoveryList } from "#api/types/apidiscovery.v2.ts";
 import type { Client, ResourceReference } from "./types.ts";
 
 export interface DiscoveredResource extends ResourceReference<KubeObject> {

@@ -2,8 +2,8 @@
  * The objects that the routes of Gateways follow from. Most are watched from the first Gateway on, so clusters without one
  * pay for two empty watches.
  */
-import { gatewayResources } from "../bundled/index.ts";
-import type { KubeObject } from "../index.ts";
+import { gatewayResources } from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { InformerSet } from "./informer/informer-set.ts";
 import { resourceReferences } from "./resources.ts";
 import type { Informer, InformerChange } from "./types.ts";

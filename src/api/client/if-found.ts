@@ -1,4 +1,4 @@
-import { isReason } from "../index.ts";
+import { isReason } from "#api/index.ts";
 
 /** Undefined when the object does not exist. */
 export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { loadKubeconfig } from "./edge.ts";
+import { loadKubeconfig } from "./io.ts";
 import { parseKubeconfig } from "./kubeconfig.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const text = `
 apiVersion: v1

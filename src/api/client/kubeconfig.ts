@@ -1,4 +1,4 @@
-/** Finds the server and the credentials in the text of a kubeconfig. Pure: edge.ts reads the files that it names. */
+/** Finds the server and the credentials in the text of a kubeconfig. Pure: io.ts reads the files that it names. */
 import { load } from "js-yaml";
 
 /** A certificate or key: in the file itself (PEM, decoded) or in another file. */

@@ -1,5 +1,5 @@
 /** One typed reference per built-in kind, made from the list of kinds. */
-import { kinds, type KubeObject } from "../index.ts";
+import { kinds, type KubeObject } from "#api/index.ts";
 import type { ResourceReference } from "./types.ts";
 
 type Kinds = typeof kinds;

@@ -1,7 +1,7 @@
 /**
  * How all components talk to the API server: through a `Transport`, in memory or over TLS, each with its own identity.
  */
-import type { KubeList, KubeObject, WatchEventType } from "../index.ts";
+import type { KubeList, KubeObject, WatchEventType } from "#api/index.ts";
 
 /** Either the API server in this process, or fetch with credentials. */
 export type Transport = (request: Request) => Promise<Response>;

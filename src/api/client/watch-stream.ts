@@ -2,7 +2,7 @@
  * Splits a watch response into events: one JSON document per line. Chunks may end anywhere, also inside a UTF-8
  * sequence. Blank lines are keep-alives.
  */
-import type { KubeObject } from "../index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { WatchEvent } from "./types.ts";
 
 /** Objects have at most 1.5 MiB, as in etcd. A longer line means that the peer does not speak the watch protocol. */

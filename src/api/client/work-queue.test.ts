@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { modifiedConflict, tooManyRequests } from "../index.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { modifiedConflict, tooManyRequests } from "#api/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createWorkQueue, type ReconcileResult } from "./work-queue.ts";
 
 function setUp(reconcile: (key: string, run: number) => Promise<ReconcileResult> | ReconcileResult, concurrency = 2) {

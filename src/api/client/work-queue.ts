@@ -10,8 +10,8 @@
  * A run of a key replaces all earlier requests for it, also delayed ones: `reconcile` looks at the present state, and
  * its result says when it has to be called again.
  */
-import { isReason } from "../index.ts";
-import type { Cancel, World } from "../../lib/base/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import { retryAfterMs } from "./informer/reflector.ts";
 import { backoffMs } from "./informer/reflector-state.ts";
 

@@ -2,7 +2,7 @@
  * Decodes request bodies. The result is the same for every encoding: the object in its stored form, and problems such
  * as unknown fields. The API server decides whether problems are ignored, become warnings or refuse the request.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { groupVersion } from "../meta/object.ts";
 import { badRequest, invalid, invalidValue, unsupportedMediaType } from "../meta/status.ts";

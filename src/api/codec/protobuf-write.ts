@@ -2,7 +2,7 @@
  * Writes the protobuf encoding of objects. The bytes equal upstream's: like Go's encoder, it always writes structs and
  * scalars that are not pointers, even if they are zero. `WireWriter` says why messages are written back to front.
  */
-import { assert, concatBytes, isJsonObject } from "../../lib/base/index.ts";
+import { assert, concatBytes, isJsonObject } from "#lib/base/index.ts";
 import {
   type EitherType,
   type Field,

@@ -2,7 +2,7 @@
  * Reads parsed JSON as a custom resource, in place. Unknown fields are dropped and reported. Values of the wrong type
  * and nulls stay: validation against the schema reports them. Metadata is read as for built-in kinds.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import type { StructType, Type } from "../schema/index.ts";
 import { countKeysOf, formatPath, type Path, problemsMax, readObject, type ReadResult } from "./read-object.ts";
 

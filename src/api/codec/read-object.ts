@@ -2,7 +2,7 @@
  * Reads parsed JSON as a built-in type, in place. Unknown fields are dropped and reported; values of the wrong type are
  * errors; null means absent; zero values are dropped where Go's encoder omits them; scalars get their stored form.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import { type EitherType, type Field, goName, type StructType, type Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";

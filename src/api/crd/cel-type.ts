@@ -11,7 +11,7 @@ import {
   mapType,
   stringType,
   timestampType,
-} from "../cel/index.ts";
+} from "#api/cel/index.ts";
 import { isEmbedded, isIntOrString, itemsOf, type Schema, valuesOf } from "./schema.ts";
 
 /** `isResource`: whether this is the schema of a whole object, which always has a kind and a name. */

@@ -1,6 +1,6 @@
 /** The columns of custom resources in `kubectl get`. */
-import { formatAge, type KubeObject, nameColumn, parseTime, type TableColumn } from "../index.ts";
-import type { CustomResourceColumnDefinition } from "../types/apiextensions.v1.ts";
+import { formatAge, type KubeObject, nameColumn, parseTime, type TableColumn } from "#api/index.ts";
+import type { CustomResourceColumnDefinition } from "#api/types/apiextensions.v1.ts";
 import { parseJsonPath } from "./json-path.ts";
 
 const ageOnly: readonly CustomResourceColumnDefinition[] = [

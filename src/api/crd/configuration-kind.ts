@@ -2,7 +2,7 @@
  * Kinds of configuration files, such as the audit policy. They are declared by a schema and checked like custom
  * resources, but are never stored. Pure.
  */
-import { ApiError, type Decoded, decodeBody, type FieldError, formatFieldError, yamlMediaType } from "../index.ts";
+import { ApiError, type Decoded, decodeBody, type FieldError, formatFieldError, yamlMediaType } from "#api/index.ts";
 import { applyDefaults } from "./object/apply-defaults.ts";
 import { validateValue } from "./object/validate-values.ts";
 import type { Schema } from "./schema.ts";

@@ -2,8 +2,8 @@
  * Requests to conversion webhooks, and validation of their responses. A webhook can change everything except metadata,
  * of which it can only change labels and annotations. Messages are the same as upstream's.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
-import { type KubeObject, validateAnnotations, validateLabels } from "../index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
+import { type KubeObject, validateAnnotations, validateLabels } from "#api/index.ts";
 import { reviewVersions } from "./definition/validate-conversion.ts";
 
 export interface ConversionRequest {

@@ -2,7 +2,7 @@
  * JSONPath in kubectl's syntax, for printer columns: `.status.conditions[?(@.type=="Ready")].status`,
  * `.spec.ports[*].name`, `.metadata.annotations.example\.com/owner`, `.items[-1:]`.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 type Step = (values: readonly unknown[]) => unknown[];
 

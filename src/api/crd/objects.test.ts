@@ -1,6 +1,6 @@
 /** Defaults, pruning and validation of custom objects with their schema. */
 import { describe, expect, test } from "bun:test";
-import { formatFieldError, type KubeObject } from "../index.ts";
+import { formatFieldError, type KubeObject } from "#api/index.ts";
 import { applyDefaults } from "./object/apply-defaults.ts";
 import { parseJsonPath } from "./json-path.ts";
 import type { Schema } from "./schema.ts";

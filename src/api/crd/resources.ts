@@ -9,8 +9,8 @@ import {
   separateStatus,
   statusSubresource,
   type Subresource,
-} from "../index.ts";
-import type { CustomResourceDefinition, CustomResourceDefinitionVersion } from "../types/apiextensions.v1.ts";
+} from "#api/index.ts";
+import type { CustomResourceDefinition, CustomResourceDefinitionVersion } from "#api/types/apiextensions.v1.ts";
 import { columnsOf } from "./columns.ts";
 import { parseJsonPath } from "./json-path.ts";
 import { validateNew, validateNextStatus, validateUpdated, warningsOf } from "./object/validate-object.ts";

@@ -1,5 +1,5 @@
 /** Access to the schemas of custom resources. They were validated when the definition was written. */
-import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
+import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 export type Schema = JSONSchemaProps;
 

@@ -1,5 +1,5 @@
 /** Converts structural schemas to types of the API. So custom resources use the same code for decoding and patches. */
-import { type Field, type KindName, type ScalarType, StructType, type Type, typeOf } from "../index.ts";
+import { type Field, type KindName, type ScalarType, StructType, type Type, typeOf } from "#api/index.ts";
 import { isEmbedded, isIntOrString, itemsOf, preservesUnknown, type Schema, valuesOf } from "./schema.ts";
 
 export function typeOfSchema(of: KindName, schema: Schema): StructType {

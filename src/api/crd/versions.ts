@@ -1,6 +1,6 @@
 /** Conversion between the served versions of a custom resource and the stored one. */
-import { groupVersion, type KindName, type KubeObject, readCustomObject, type StructType } from "../index.ts";
-import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
+import { groupVersion, type KindName, type KubeObject, readCustomObject, type StructType } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { applyDefaults } from "./object/apply-defaults.ts";
 import type { Schema } from "./schema.ts";
 import { typeOfSchema } from "./type.ts";

@@ -1,5 +1,5 @@
 /** The list of all kinds, and a lookup by group, version and plural name. */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import * as kinds from "./index.ts";
 import type { ResourceDefinition } from "./resource-definition.ts";
 

@@ -2,7 +2,7 @@
  * Each kind of the API is a ResourceDefinition in its own file, and `index.ts` lists them. Routes, discovery, OpenAPI,
  * storage keys, tables, short names, the client's references, roles and the conformance suite are derived from it.
  */
-import { cloneJson } from "../../lib/base/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import type { FieldError } from "../meta/status.ts";
 import { type KubeObject, shortGroup } from "../meta/object.ts";
 import type { TypeReference } from "../schema/index.ts";

@@ -1,5 +1,5 @@
 /** Validation of common kinds of values. Most functions turn the messages of a check in names.ts into FieldErrors. */
-import { isIp, parseCidr } from "../../lib/base/index.ts";
+import { isIp, parseCidr } from "#lib/base/index.ts";
 import {
   checkDns1123Label,
   checkDns1123Subdomain,

@@ -3,7 +3,7 @@
  * write an object back. That is not a change. Fields for which zero and absent have different meanings (pointers
  * upstream) are listed here. `test/conformance/kinds` compares the list with the type data.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 export const fieldsWhereZeroCounts: ReadonlySet<string> = new Set([
   "activeDeadlineSeconds",

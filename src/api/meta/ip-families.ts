@@ -1,5 +1,5 @@
 /** The IP families of Services and nodes (KEP-563). */
-import { canonicalIp, type Cidr, familyOf, type IpFamily } from "../../lib/base/index.ts";
+import { canonicalIp, type Cidr, familyOf, type IpFamily } from "#lib/base/index.ts";
 import type { Node, Service } from "../types/core.v1.ts";
 
 /** The first one is the Service's primary family. */

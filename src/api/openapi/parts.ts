@@ -2,7 +2,7 @@
  * The v2 document has the whole API and may be tens of megabytes large. It consists of parts (each group,
  * each extension API server), which are joined as bytes. Unchanged parts are not made again.
  */
-import { concatBytes } from "../../lib/base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import type { Schema } from "./dialect.ts";
 import { encodeOpenApiV2 } from "./protobuf.ts";
 import { createOpenApiV2 } from "./v2.ts";

@@ -3,7 +3,7 @@
  * request it, because they parse it faster. Only fields that our documents use are defined here. Values without a fixed
  * type (extensions, enumerations) are YAML text in that message; JSON is valid YAML.
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import { WireWriter } from "../codec/wire-writer.ts";
 import type { Schema } from "./dialect.ts";
 

@@ -2,7 +2,7 @@
  * Patches in both directions. `applyPatch` makes the patched object, decoded like a request body. `threeWayMerge` and
  * `twoWayMerge` make patches, for clients.
  */
-import { cloneJson, isJsonObject, type JsonObject, setKey } from "../../lib/base/index.ts";
+import { cloneJson, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import { type Decoded, decodePatched } from "../codec/decode.ts";
 import { countKeys, scanJson } from "../codec/json-scan.ts";
 import { DecodeError } from "../codec/errors.ts";

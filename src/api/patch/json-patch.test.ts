@@ -1,4 +1,4 @@
-import { cloneJson } from "../../lib/base/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { createPatch } from "rfc6902";

@@ -2,7 +2,7 @@
  * JSON Patch (RFC 6902) with the deviations of upstream's library, on which clients rely: negative indexes count from
  * the end, `replace` adds a missing member, and `test` for null succeeds if the member is missing.
  */
-import { cloneJson, equalJson, getKey, isJsonObject, type JsonObject, setKey } from "../../lib/base/index.ts";
+import { cloneJson, equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import { FailedTest, PatchError } from "./errors.ts";
 
 export const operationsMax = 10_000;

@@ -1,4 +1,4 @@
-import { cloneJson, type JsonObject } from "../../lib/base/index.ts";
+import { cloneJson, type JsonObject } from "#lib/base/index.ts";
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { applyMergePatch } from "./merge-patch.ts";

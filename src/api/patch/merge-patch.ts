@@ -1,5 +1,5 @@
 /** JSON Merge Patch (RFC 7386): null deletes, objects merge, everything else replaces. */
-import { cloneJson, getKey, isJsonObject, type JsonObject, setKey } from "../../lib/base/index.ts";
+import { cloneJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 
 /** Returns the result. Changes `target` if both are objects. */
 export function applyMergePatch(target: unknown, patch: unknown): unknown {

@@ -7,7 +7,7 @@
  *   $setElementOrder/<list>: […]     order of the merged list; elements that only the server has keep their relative place
  *   $deleteFromPrimitiveList/<list>  values to remove from a list of primitives
  */
-import { cloneJson, getKey, isJsonObject, type JsonObject, setKey } from "../../lib/base/index.ts";
+import { cloneJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import type { Field, Type } from "../schema/index.ts";
 import { PatchError } from "./errors.ts";
 

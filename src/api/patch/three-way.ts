@@ -2,7 +2,7 @@
  * Makes the patch that changes the server's object into what the user wrote. With a type it is a strategic merge patch.
  * Without a type no list merges, and it is a JSON merge patch.
  */
-import { cloneJson, equalJson, getKey, isJsonObject, type JsonObject, setKey } from "../../lib/base/index.ts";
+import { cloneJson, equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import type { Type } from "../schema/index.ts";
 import { DELETE_FROM, elementType, type MergeRule, mergeRule, PATCH, RETAIN_KEYS, SET_ORDER } from "./strategic.ts";
 

@@ -2,7 +2,7 @@
  * JSON Patch for objects of a built-in type. Go writes a struct that is no pointer even if it is empty, such as `status`
  * or the `resources` of a container. Patches rely on that, but a stored object may lack these members.
  */
-import { getKey, isJsonObject, setKey } from "../../lib/base/index.ts";
+import { getKey, isJsonObject, setKey } from "#lib/base/index.ts";
 import type { StructType, Type } from "../schema/index.ts";
 import { applyJsonPatch, type JsonPatchOperation } from "./json-patch.ts";
 

@@ -9,8 +9,8 @@ import {
   StructValue,
   type Value,
   type Variables,
-} from "../cel/index.ts";
-import type { Variable } from "../types/admissionregistration.v1.ts";
+} from "#api/cel/index.ts";
+import type { Variable } from "#api/types/admissionregistration.v1.ts";
 import { environmentOf, type Scope } from "./environment.ts";
 import { compileExpression, type Expression, ExpressionError, run } from "./expression.ts";
 

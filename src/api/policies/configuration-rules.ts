@@ -1,10 +1,10 @@
 /** Validation of the names and CEL expressions of webhook configurations and admission policies. */
-import { type FieldError, fieldErrorBody, invalidValue, type KubeObject, type ResourceDefinition } from "../index.ts";
+import { type FieldError, fieldErrorBody, invalidValue, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type {
   MutatingAdmissionPolicy,
   ValidatingAdmissionPolicy,
   ValidatingWebhookConfiguration,
-} from "../types/admissionregistration.v1.ts";
+} from "#api/types/admissionregistration.v1.ts";
 import { environmentOf } from "./environment.ts";
 import { compileMatchConditions } from "./match-conditions.ts";
 import { compileMutatingPolicy, mutatingPolicyProblems } from "./mutating.ts";

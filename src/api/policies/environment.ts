@@ -15,7 +15,7 @@ import {
   stringType,
   boolType,
   timestampType,
-} from "../cel/index.ts";
+} from "#api/cel/index.ts";
 
 const strings = listType(stringType);
 

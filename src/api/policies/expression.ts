@@ -9,7 +9,7 @@ import {
   type Program,
   type Value,
   type Variables,
-} from "../cel/index.ts";
+} from "#api/cel/index.ts";
 
 export interface Expression {
   readonly text: string;

@@ -1,6 +1,6 @@
 /** `matchConditions` of webhooks and policies, which exclude requests that the rules match. */
-import { SharedBudget, boolType, type Environment, OutOfBudgetError, type Variables } from "../cel/index.ts";
-import type { MatchCondition } from "../types/admissionregistration.v1.ts";
+import { SharedBudget, boolType, type Environment, OutOfBudgetError, type Variables } from "#api/cel/index.ts";
+import type { MatchCondition } from "#api/types/admissionregistration.v1.ts";
 import {
   compileExpression,
   type Expression,

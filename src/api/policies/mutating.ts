@@ -8,8 +8,8 @@ import {
   PatchError,
   typeOf,
   type TypeReference,
-} from "../index.ts";
-import type { MutatingAdmissionPolicySpec, Mutation } from "../types/admissionregistration.v1.ts";
+} from "#api/index.ts";
+import type { MutatingAdmissionPolicySpec, Mutation } from "#api/types/admissionregistration.v1.ts";
 import {
   SharedBudget,
   applyConfigurationType,
@@ -24,7 +24,7 @@ import {
   toJson,
   type Value,
   type Variables,
-} from "../cel/index.ts";
+} from "#api/cel/index.ts";
 import { type Composition, compose, withComposition } from "./composition.ts";
 import { environmentOf, type Scope } from "./environment.ts";
 import {

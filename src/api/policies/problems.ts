@@ -1,5 +1,5 @@
 /** FieldErrors for expressions that do not compile. */
-import { type FieldError, invalidValue } from "../index.ts";
+import { type FieldError, invalidValue } from "#api/index.ts";
 import type { Expression } from "./expression.ts";
 
 export function problemsOf(path: string, expression: Expression | undefined): readonly FieldError[] {

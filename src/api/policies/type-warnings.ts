@@ -2,9 +2,9 @@
  * Type-checks the expressions of a policy against the kinds that it matches. Errors are only warnings in the status of
  * the policy, because a policy may match many kinds, including future ones.
  */
-import { groupVersion, type KindName, type StructType } from "../index.ts";
-import type { ExpressionWarning, ValidatingAdmissionPolicySpec } from "../types/admissionregistration.v1.ts";
-import { celTypeOf, compile, dynType, type Environment } from "../cel/index.ts";
+import { groupVersion, type KindName, type StructType } from "#api/index.ts";
+import type { ExpressionWarning, ValidatingAdmissionPolicySpec } from "#api/types/admissionregistration.v1.ts";
+import { celTypeOf, compile, dynType, type Environment } from "#api/cel/index.ts";
 import { compose } from "./composition.ts";
 import { environmentOf } from "./environment.ts";
 

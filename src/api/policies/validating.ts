@@ -7,9 +7,9 @@ import {
   OutOfBudgetError,
   stringType,
   type Variables,
-} from "../cel/index.ts";
-import type { FieldError } from "../index.ts";
-import type { ValidatingAdmissionPolicySpec, Validation } from "../types/admissionregistration.v1.ts";
+} from "#api/cel/index.ts";
+import type { FieldError } from "#api/index.ts";
+import type { ValidatingAdmissionPolicySpec, Validation } from "#api/types/admissionregistration.v1.ts";
 import { type Composition, compose, withComposition } from "./composition.ts";
 import { environmentOf, type Scope } from "./environment.ts";
 import {

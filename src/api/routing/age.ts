@@ -1,4 +1,4 @@
-import type { KubeObject } from "../index.ts";
+import type { KubeObject } from "#api/index.ts";
 
 /** The oldest first. Times have whole seconds, so namespace and name decide among objects of one second. */
 export function byAge({ metadata: a }: KubeObject, { metadata: b }: KubeObject): number {

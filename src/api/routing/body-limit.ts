@@ -1,5 +1,5 @@
 /** How large the body of a request may be, by the annotations of an Ingress or a route. Pure. */
-import { quantityValue, tryParseQuantity } from "../index.ts";
+import { quantityValue, tryParseQuantity } from "#api/index.ts";
 
 const ownAnnotation = "kubun.dev/max-body-size";
 /** Many charts set it. Its units are `k`, `m` and `g`, all of them powers of 1024. */

@@ -1,5 +1,5 @@
 /** Which Secrets have the certificates of an Ingress. Pure. */
-import type { Ingress } from "../types/networking.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 
 /** The end of the names of Secrets that the cluster fills with certificates without being asked. */
 export const automaticSuffix = "-kubun-tls";

@@ -2,9 +2,9 @@
  * A host belongs to the oldest object that names it. So a change of an old object could take a host from a younger one of
  * another namespace. This file finds such changes. Pure.
  */
-import { type Gateway, gatewayGroup, type GatewayRoute } from "../bundled/index.ts";
-import { keyOf, type KubeObject } from "../index.ts";
-import type { Ingress } from "../types/networking.v1.ts";
+import { type Gateway, gatewayGroup, type GatewayRoute } from "#api/bundled/index.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import { admitsNamespace } from "./gateway/listeners.ts";
 import { hostsOf } from "./gateway/plan.ts";
 import { planIngresses } from "./ingress.ts";

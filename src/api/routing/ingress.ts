@@ -4,11 +4,11 @@
  * A host belongs to the namespace whose Ingress has named it first. Rules of other namespaces for this host are left out,
  * so a tenant cannot take the requests of another one. The same holds for a path that two Ingresses name.
  */
-import type { HTTPIngressPath, Ingress, IngressBackend, IngressClass } from "../types/networking.v1.ts";
+import type { HTTPIngressPath, Ingress, IngressBackend, IngressClass } from "#api/types/networking.v1.ts";
 import { byAge } from "./age.ts";
 import { bodyLimitOf } from "./body-limit.ts";
 import { secretsOf } from "./certificates.ts";
-import { parseDuration } from "../../lib/base/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import type { HostOwner, PathMatch, Route, RouteBackend, RouteCertificate, RouteProblem, Routes } from "./route.ts";
 
 /** `spec.controller` of the IngressClasses that kubun serves. */

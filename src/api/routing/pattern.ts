@@ -2,7 +2,7 @@
  * Regular expressions of routes: RE2's syntax, and the whole text must match. A match takes time in proportion to the length of
  * the text × the size of the expression. Both are limited, because all users share the proxy. Pure.
  */
-import { Budget, patternCost, PatternError, Regex } from "../cel/index.ts";
+import { Budget, patternCost, PatternError, Regex } from "#api/cel/index.ts";
 
 /** Some 500 instructions; `[0-9a-f]{32}` has 32. */
 const costMax = 5_000;

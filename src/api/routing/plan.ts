@@ -1,5 +1,5 @@
 /** Ingresses and Gateways together. They share the addresses of the nodes, where a host belongs to the oldest object that names it. Pure. */
-import type { Ingress } from "../types/networking.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
 import { type GatewayPlan, planGateways } from "./gateway/plan.ts";
 import { planIngresses } from "./ingress.ts";

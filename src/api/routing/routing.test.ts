@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { HTTPIngressPath, Ingress, IngressSpec } from "../types/networking.v1.ts";
+import type { HTTPIngressPath, Ingress, IngressSpec } from "#api/types/networking.v1.ts";
 import { isServed, planIngresses } from "./ingress.ts";
 import type { Route } from "./route.ts";
 import { type RoutedRequest, RouteTable } from "./table.ts";

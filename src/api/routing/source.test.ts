@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { MemoryInformer } from "../../../test/netns/memory-informer.ts";
-import type { Service } from "../types/core.v1.ts";
-import type { Ingress, IngressClass } from "../types/networking.v1.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { RoutingSource } from "./source.ts";
 
 test("subscribers learn only of changes that can concern the plan", () => {

@@ -1,9 +1,9 @@
 /** The objects that routes follow from, for the proxy and for each controller. */
-import type { GatewayInformers, Informer, InformerChange } from "../client/index.ts";
-import { equalJson } from "../../lib/base/index.ts";
-import { keyOf, type KubeObject } from "../index.ts";
-import type { Service } from "../types/core.v1.ts";
-import type { Ingress, IngressClass } from "../types/networking.v1.ts";
+import type { GatewayInformers, Informer, InformerChange } from "#api/client/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { GatewayFacts } from "./gateway/facts.ts";
 import { servedIngresses } from "./ingress.ts";
 import { planRouting, type RoutingPlan } from "./plan.ts";

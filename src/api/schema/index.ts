@@ -2,7 +2,7 @@
  * The types of the API at run time, for code that walks an object by its type: decoding, patches, OpenAPI, protobuf.
  * Types are built when first used and refer to each other lazily, so that they may be recursive (JSONSchemaProps).
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import { type FieldData, packages, typeData, typeNames } from "./type-data.ts";
 
 export type Type = ScalarType | ListType | MapType | EitherType | StructType;

@@ -1,4 +1,4 @@
-import type { Paused } from "../../api/policies/index.ts";
+import type { Paused } from "#api/policies/index.ts";
 import type { PluginContext } from "./plugin.ts";
 
 /** Evaluates expressions. Other requests are served when it pauses. */

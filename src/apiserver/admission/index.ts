@@ -1,5 +1,5 @@
 /** The admission plugins, in the order in which they run. `chain.ts` runs them, `plugin.ts` says what a plugin is. */
-import type { ResourceName } from "../../api/index.ts";
+import type { ResourceName } from "#api/index.ts";
 import { admissionConfigurations } from "../registry/lifecycle/server-configuration.ts";
 import { configurationGroup } from "./matching.ts";
 import type { AdmissionPlugin, PluginContext } from "./plugin.ts";

@@ -1,5 +1,5 @@
 /** The kind of a request's object. Subresources such as `scale` and `exec` have kinds of their own. */
-import { typeOfKind, type KindName, type ResourceDefinition, type TypeReference } from "../../api/index.ts";
+import { typeOfKind, type KindName, type ResourceDefinition, type TypeReference } from "#api/index.ts";
 
 interface RequestedResource {
   readonly definition: ResourceDefinition;

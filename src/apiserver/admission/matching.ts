@@ -7,8 +7,8 @@ import {
   type Selector,
   selectorFromLabelSelector,
   selectorMatches,
-} from "../../api/index.ts";
-import type { MatchResources, NamedRuleWithOperations } from "../../api/types/admissionregistration.v1.ts";
+} from "#api/index.ts";
+import type { MatchResources, NamedRuleWithOperations } from "#api/types/admissionregistration.v1.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 
 export const configurationGroup = "admissionregistration.k8s.io";

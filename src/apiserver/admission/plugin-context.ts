@@ -1,6 +1,6 @@
 /** Joins what admission plugins may read: the watch cache, the store, authorization and webhooks. */
-import type { KubeObject, ResourceDefinition } from "../../api/index.ts";
-import type { Cidr, DeepReadonly, World } from "../../lib/base/index.ts";
+import type { KubeObject, ResourceDefinition } from "#api/index.ts";
+import type { Cidr, DeepReadonly, World } from "#lib/base/index.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { RbacIndex } from "../authz/rbac-index.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";

@@ -1,9 +1,9 @@
 /**
  * What an admission plugin is, which request it gets, and what it may read. Plugins import this file, not `index.ts`.
  */
-import type { KubeObject, ResourceDefinition, ResourceName } from "../../api/index.ts";
-import type { PolicyRule } from "../../api/types/rbac.v1.ts";
-import type { Cidr, Clock, DeepReadonly, Logger } from "../../lib/base/index.ts";
+import type { KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
+import type { PolicyRule } from "#api/types/rbac.v1.ts";
+import type { Cidr, Clock, DeepReadonly, Logger } from "#lib/base/index.ts";
 import type { ReviewServer } from "../access-settings.ts";
 import type { Attributes } from "../authz/attributes.ts";
 import type { Deciding } from "../authz/authorizer.ts";

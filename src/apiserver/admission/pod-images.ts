@@ -1,5 +1,5 @@
 /** The images of a pod, for plugins that decide about them. */
-import type { PullPolicy, Pod } from "../../api/types/core.v1.ts";
+import type { PullPolicy, Pod } from "#api/types/core.v1.ts";
 import type { AdmissionRequest } from "./plugin.ts";
 
 export interface PodImage {

@@ -2,8 +2,8 @@
  * Mutating admission runs at most twice. When a webhook or policy has changed the object after other plugins have seen
  * it, all plugins run a second time; of the webhooks and policies, those that have `reinvocationPolicy: IfNeeded`.
  */
-import { type KubeObject } from "../../api/index.ts";
-import { cloneJson, equalJson } from "../../lib/base/index.ts";
+import { type KubeObject } from "#api/index.ts";
+import { cloneJson, equalJson } from "#lib/base/index.ts";
 
 /** The state of both rounds of one request. */
 export class Reinvocation {

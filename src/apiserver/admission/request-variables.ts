@@ -1,5 +1,5 @@
 /** The variables of CEL expressions in match conditions and admission policies. */
-import { type KubeObject, parseFieldSelector } from "../../api/index.ts";
+import { type KubeObject, parseFieldSelector } from "#api/index.ts";
 import {
   type AuthorizationResult,
   type AuthorizationQuery,
@@ -8,8 +8,8 @@ import {
   fromJson,
   ResourceCheck,
   type Variables,
-} from "../../api/cel/index.ts";
-import { namespaceType, requestType } from "../../api/policies/index.ts";
+} from "#api/cel/index.ts";
+import { namespaceType, requestType } from "#api/policies/index.ts";
 import { serviceAccountUser } from "../authn/service-account-tokens.ts";
 import type { Attributes } from "../authz/attributes.ts";
 import { decideAtOnce } from "./awaited-decisions.ts";

@@ -1,5 +1,5 @@
 /** The objects of a request in the version that a webhook or a policy has matched. */
-import { groupVersion, type KindName, type KubeObject, type ResourceDefinition } from "../../api/index.ts";
+import { groupVersion, type KindName, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import { isStoredKind, kindOf } from "./kinds.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 

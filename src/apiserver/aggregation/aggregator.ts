@@ -1,11 +1,11 @@
 /** Forwards requests for API groups of extension servers. The chain has authenticated and authorized them before. */
-import { decodeParsed, isConditionTrue } from "../../api/index.ts";
-import type { APIService } from "../../api/types/apiregistration.v1.ts";
-import type { APIResource, APIResourceList } from "../../api/types/meta.v1.ts";
+import { decodeParsed, isConditionTrue } from "#api/index.ts";
+import type { APIService } from "#api/types/apiregistration.v1.ts";
+import type { APIResource, APIResourceList } from "#api/types/meta.v1.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import type { RemoteResources, RemoteVersion } from "../discovery/documents.ts";
 import type { Gauges } from "../metrics.ts";
-import type { OutboundRequest } from "../edge/http-transport.ts";
+import type { OutboundRequest } from "../outbound/http-transport.ts";
 import { unavailable } from "../outbound/unavailable.ts";
 import type { ExtensionClient } from "./extension-client.ts";
 import { responseHeaders } from "./headers.ts";

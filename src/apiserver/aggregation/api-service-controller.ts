@@ -5,10 +5,10 @@
  *
  *     waiting ──a change or a timeout──► reconciling ──► waiting
  */
-import { formatTime, setCondition, type ResourceDefinition } from "../../api/index.ts";
-import type { APIService, APIServiceCondition, ServiceReference } from "../../api/types/apiregistration.v1.ts";
-import type { Cancel, World } from "../../lib/base/index.ts";
-import type { LeaderKey } from "../../store/mvcc/index.ts";
+import { formatTime, setCondition, type ResourceDefinition } from "#api/index.ts";
+import type { APIService, APIServiceCondition, ServiceReference } from "#api/types/apiregistration.v1.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { serviceNameLabel } from "../outbound/backends.ts";

@@ -3,9 +3,9 @@
  * authorities of clients and of the front proxy, which names the user in headers. Each API server adds its own entries.
  * It removes only authorities that were replaced, since the servers of an old cluster can have authorities of their own.
  */
-import type { KubeObject, ResourceDefinition } from "../../api/index.ts";
-import type { ConfigMap } from "../../api/types/core.v1.ts";
-import { type Cancel, repeat, type World } from "../../lib/base/index.ts";
+import type { KubeObject, ResourceDefinition } from "#api/index.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { onCopy } from "../registry/copy.ts";

@@ -2,8 +2,8 @@
  * The condition `Available` of an APIService, as far as Services and EndpointSlices show it. Reasons and messages are
  * upstream's. Pure.
  */
-import type { APIServiceCondition, ServiceReference } from "../../api/types/apiregistration.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
+import type { APIServiceCondition, ServiceReference } from "#api/types/apiregistration.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { servicePortDefault, type Backends } from "../outbound/target.ts";
 
 export type Availability = Pick<APIServiceCondition, "status" | "reason" | "message">;

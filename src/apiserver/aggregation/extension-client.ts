@@ -1,10 +1,10 @@
 /** Sends requests to extension servers in the name of a user. */
-import type { APIService } from "../../api/types/apiregistration.v1.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { APIService } from "#api/types/apiregistration.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { sendToOne } from "../outbound/failover.ts";
 import { addressesOf, targetOf, type Backends } from "../outbound/target.ts";
 import { readText } from "../outbound/exchange.ts";
-import type { ClientCertificate, OutboundRequest, Transport } from "../edge/http-transport.ts";
+import type { ClientCertificate, OutboundRequest, Transport } from "../outbound/http-transport.ts";
 import type { Tunnel, UserInfo } from "../types.ts";
 import { requestHeaders } from "./headers.ts";
 

@@ -1,5 +1,5 @@
 /** Headers between clients and extension servers, and those that name the user. Pure. */
-import type { HeaderList } from "../edge/http-transport.ts";
+import type { HeaderList } from "../outbound/http-transport.ts";
 import type { UserInfo } from "../types.ts";
 
 /** Extension servers read these names from a ConfigMap (`authentication-config.ts`). */

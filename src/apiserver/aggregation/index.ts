@@ -1,10 +1,10 @@
 /** Builds the aggregation layer, by which extension servers answer for API groups of their own. */
-import type { APIService } from "../../api/types/apiregistration.v1.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { APIService } from "#api/types/apiregistration.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { derivedFrom } from "../cache/derived.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import type { Backends } from "../outbound/target.ts";
-import type { Transport } from "../edge/http-transport.ts";
+import type { Transport } from "../outbound/http-transport.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { Versions } from "../registry/versions.ts";
 import type { FrontProxy } from "../types.ts";

@@ -1,5 +1,5 @@
 /** OpenAPI documents of this server together with those of extension servers. */
-import { type ForeignOpenApi, mergeOpenApiV2, type OpenApiV2 } from "../../api/index.ts";
+import { type ForeignOpenApi, mergeOpenApiV2, type OpenApiV2 } from "#api/index.ts";
 import type { RequestContext } from "../context.ts";
 import type { OpenApiHandlers } from "../discovery/openapi.ts";
 import type { Aggregator, Remote } from "./aggregator.ts";

@@ -2,8 +2,8 @@
  * The APIServices of this server's own groups, which `kubectl get apiservices` lists beside those of extension servers.
  * Pure.
  */
-import { type FieldError, forbiddenField, type ResourceDefinition } from "../../api/index.ts";
-import type { APIService } from "../../api/types/apiregistration.v1.ts";
+import { type FieldError, forbiddenField, type ResourceDefinition } from "#api/index.ts";
+import type { APIService } from "#api/types/apiregistration.v1.ts";
 import { groupPriority, isBuiltInGroup, versionPriority } from "./priorities.ts";
 
 export const ownGroup = "apiregistration.k8s.io";

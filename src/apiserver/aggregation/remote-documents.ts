@@ -2,8 +2,8 @@
  * A cache of the discovery and OpenAPI documents of extension servers. A document is read when a client needs it. An
  * old one is returned once more while a new one is read.
  */
-import type { APIService } from "../../api/types/apiregistration.v1.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { APIService } from "#api/types/apiregistration.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import type { ExtensionClient } from "./extension-client.ts";
 
 const freshMs = 30_000;

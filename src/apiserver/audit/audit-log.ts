@@ -1,5 +1,5 @@
 /** The audit log: the policy decides, backends write. `links.ts` joins it to the chain. */
-import { TokenBuckets, type World } from "../../lib/base/index.ts";
+import { TokenBuckets, type World } from "#lib/base/index.ts";
 import type { Gauges } from "../metrics.ts";
 import type { RequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";

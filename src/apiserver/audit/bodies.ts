@@ -1,5 +1,5 @@
 /** Bodies for the levels Request and RequestResponse. They are decoded only when an event needs them. */
-import { decodeBody, localDocument, parseYamlDocuments, protobufMediaType } from "../../api/index.ts";
+import { decodeBody, localDocument, parseYamlDocuments, protobufMediaType } from "#api/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import { isLongRunning } from "../request-info.ts";
 import type { AuditRecord } from "./record.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type AuditOutput, type BackendOptions, BufferedBackend } from "./buffered-backend.ts";
 import { webhookOutput } from "./webhook-output.ts";
 

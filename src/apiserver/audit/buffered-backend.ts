@@ -3,7 +3,7 @@
  * `blocking`, each response waits until its event is written. In `blocking-strict`, a request is also refused if its
  * first event cannot be written.
  */
-import { type Cancel, type Rate, sleep, TokenBucket, type World } from "../../lib/base/index.ts";
+import { type Cancel, type Rate, sleep, TokenBucket, type World } from "#lib/base/index.ts";
 import type { AuditBackend } from "./audit-log.ts";
 import type { AuditEvent } from "./event.ts";
 

@@ -1,7 +1,7 @@
 /** Events of the audit log, as upstream's `Event` of `audit.k8s.io/v1`, in the same order of fields. Pure. */
-import { formatMicroTime } from "../../api/index.ts";
-import type { Status } from "../../api/types/meta.v1.ts";
-import { isIp } from "../../lib/base/index.ts";
+import { formatMicroTime } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
+import { isIp } from "#lib/base/index.ts";
 import { remoteAddressOf } from "../remote-address.ts";
 import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";

@@ -6,9 +6,9 @@
  * `auditRequest` asks the policy and logs RequestReceived. `auditResponse` logs what the client gets, whichever link or
  * handler has answered. Watches and other streams are logged at their start and at their end.
  */
-import { ApiError, internalError } from "../../api/index.ts";
-import type { Status } from "../../api/types/meta.v1.ts";
-import type { Clock } from "../../lib/base/index.ts";
+import { ApiError, internalError } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
+import type { Clock } from "#lib/base/index.ts";
 import type { Handler, RequestContext } from "../context.ts";
 import { remoteAddressOf } from "../remote-address.ts";
 import { isLongRunning } from "../request-info.ts";

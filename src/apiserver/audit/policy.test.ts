@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { ConfigurationFileError } from "../../api/crd/index.ts";
+import { ConfigurationFileError } from "#api/crd/index.ts";
 import { requestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 import { withheldResources } from "./secrets.ts";

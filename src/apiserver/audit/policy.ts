@@ -1,6 +1,6 @@
 /** The audit policy: upstream's `Policy` of `audit.k8s.io/v1`, and the rule that applies to a request. Pure. */
-import { configurationKind, type ConfigurationKind } from "../../api/crd/index.ts";
-import { checkDns1123Subdomain, type FieldError, invalidValue } from "../../api/index.ts";
+import { configurationKind, type ConfigurationKind } from "#api/crd/index.ts";
+import { checkDns1123Subdomain, type FieldError, invalidValue } from "#api/index.ts";
 import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 

@@ -1,5 +1,5 @@
 /** What the chain, handlers and admission note about one audited request. Requests at level None have no record. */
-import type { Status } from "../../api/types/meta.v1.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import type { RequestInfo } from "../request-info.ts";
 import { bounded, hasSecrets } from "./secrets.ts";
 import { type Level, levels, type Treatment } from "./policy.ts";

@@ -1,5 +1,5 @@
 /** Sends events to a webhook, as an EventList. Failed calls are repeated, with longer and longer pauses. */
-import { sleep, type World } from "../../lib/base/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
 import type { AuditOutput } from "./buffered-backend.ts";
 
 /** Sends JSON with POST. Rejects if there is no answer, or another one than success. */

@@ -2,9 +2,9 @@
  * Bootstrap tokens (`abcdef.0123456789abcdef`): Secrets of the type `bootstrap.kubernetes.io/token` in kube-system,
  * with which a new node asks for its certificate. Pure.
  */
-import { type KubeObject, parseTime } from "../../api/index.ts";
-import type { Secret } from "../../api/types/core.v1.ts";
-import type { DeepReadonly } from "../../lib/base/index.ts";
+import { type KubeObject, parseTime } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import { type TokenAuthenticator, TokenError, withAuthenticated } from "./token-authenticator.ts";
 

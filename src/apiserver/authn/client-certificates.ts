@@ -1,5 +1,5 @@
 /** Which client certificates are still accepted. A certificate cannot be taken back, but its key can be forgotten. */
-import type { Storage } from "../../store/mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { nodeNameOf } from "../authz/node-authorizer.ts";
 import type { ApiServerOptions } from "../options.ts";
 import { readKubeletKeys } from "../registry/lifecycle/kubelet-keys.ts";

@@ -1,6 +1,6 @@
 /** AuthenticationConfiguration (apiserver.config.k8s.io/v1), the file of `--authentication-config`. Pure. */
-import { type FieldError, invalidValue, tooMany } from "../../api/index.ts";
-import { configurationKind } from "../../api/crd/index.ts";
+import { type FieldError, invalidValue, tooMany } from "#api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
 import { duplicates, issuerProblems, issuerSchema, type JwtIssuer } from "./jwt/issuer.ts";
 
 export interface AuthenticationConfiguration {

@@ -2,7 +2,7 @@
  * The `Impersonate-*` headers (`kubectl --as`): a user with the right to do so sends a request as another user. Several
  * header lines of one name arrive as one line with commas, so names with commas cannot be impersonated.
  */
-import { badRequest } from "../../api/index.ts";
+import { badRequest } from "#api/index.ts";
 import { denial, type Attributes } from "../authz/attributes.ts";
 import { type Authorizer } from "../authz/authorizer.ts";
 import { anonymous } from "../context.ts";

@@ -1,6 +1,6 @@
 /** The ways to authenticate a request, in order. The first that applies decides. */
-import { unauthorized } from "../../api/index.ts";
-import type { Logger } from "../../lib/base/index.ts";
+import { unauthorized } from "#api/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import { anonymous, type RequestContext } from "../context.ts";
 import type { UserInfo } from "../types.ts";
 import type { AnonymousAccess } from "./configuration.ts";

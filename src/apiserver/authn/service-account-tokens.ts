@@ -1,8 +1,8 @@
 /** ServiceAccount tokens: JWTs that are bound to a ServiceAccount and often to a pod. */
-import type { KubeObject } from "../../api/index.ts";
-import type { DeepReadonly, World } from "../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { DeepReadonly, World } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
-import type { TokenSignature } from "../edge/token-signature.ts";
+import type { TokenSignature } from "./token-signature.ts";
 import { unverifiedClaims } from "./jwt/unverified-claims.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError } from "./token-authenticator.ts";
 

@@ -1,7 +1,7 @@
 /** Asks another server who the owner of a token is, by a TokenReview. */
-import { decodeParsed } from "../../api/index.ts";
-import type { TokenReview } from "../../api/types/authentication.v1.ts";
-import type { Clock } from "../../lib/base/index.ts";
+import { decodeParsed } from "#api/index.ts";
+import type { TokenReview } from "#api/types/authentication.v1.ts";
+import type { Clock } from "#lib/base/index.ts";
 import type { TokenWebhook } from "../access-settings.ts";
 import { AnswerCache } from "../outbound/answer-cache.ts";
 import type { SendReview } from "../outbound/review-server.ts";

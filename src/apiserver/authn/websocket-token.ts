@@ -1,4 +1,4 @@
-import { offeredProtocols } from "../../api/index.ts";
+import { offeredProtocols } from "#api/index.ts";
 
 /**
  * Moves a token from the subprotocols of a WebSocket handshake to the Authorization header, which is never forwarded to

@@ -1,14 +1,7 @@
 /** SubjectAccessReviews to webhooks, and the variable `request` of their match conditions. Pure. */
-import { type FieldSelector, parseFieldSelector, parseLabelSelector, type Selector } from "../../api/index.ts";
-import {
-  type Environment,
-  kubernetesFunctions,
-  listType,
-  mapType,
-  objectType,
-  stringType,
-} from "../../api/cel/index.ts";
-import type { SubjectAccessReview } from "../../api/types/authorization.v1.ts";
+import { type FieldSelector, parseFieldSelector, parseLabelSelector, type Selector } from "#api/index.ts";
+import { type Environment, kubernetesFunctions, listType, mapType, objectType, stringType } from "#api/cel/index.ts";
+import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
 

@@ -1,5 +1,5 @@
 /** The attributes by which a request is authorized, and the message of a refusal. */
-import { ApiError, forbidden } from "../../api/index.ts";
+import { ApiError, forbidden } from "#api/index.ts";
 import type { RequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 

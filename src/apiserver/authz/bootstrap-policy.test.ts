@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { findResource, validateForCreate } from "../../api/index.ts";
-import type { ClusterRole, ClusterRoleBinding } from "../../api/types/rbac.v1.ts";
+import { findResource, validateForCreate } from "#api/index.ts";
+import type { ClusterRole, ClusterRoleBinding } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import { bootstrapPolicy } from "./bootstrap-policy.ts";
 import { createAuthorizer } from "./authorizer.ts";

@@ -2,7 +2,7 @@
  * The roles and bindings that every cluster has: upstream's under the same names, and a few of kubun. The rules of
  * controllers come from their descriptors.
  */
-import { gatewayGroup, type ResourceDefinition, resources, snapshotGroup } from "../../api/index.ts";
+import { gatewayGroup, type ResourceDefinition, resources, snapshotGroup } from "#api/index.ts";
 import type {
   ClusterRole,
   ClusterRoleBinding,
@@ -11,7 +11,7 @@ import type {
   RoleBinding,
   RoleRef,
   Subject,
-} from "../../api/types/rbac.v1.ts";
+} from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "./rbac-index.ts";
 
 export interface BootstrapPolicy {

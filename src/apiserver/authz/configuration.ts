@@ -7,10 +7,10 @@ import {
   notSupported,
   required,
   tooMany,
-} from "../../api/index.ts";
-import { configurationKind } from "../../api/crd/index.ts";
-import { compileMatchConditions } from "../../api/policies/index.ts";
-import { parseDuration } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
+import { compileMatchConditions } from "#api/policies/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import { conditionEnvironment } from "./access-review.ts";
 
 export interface AuthorizationConfiguration {

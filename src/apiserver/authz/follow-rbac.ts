@@ -1,5 +1,5 @@
 /** Fills the index from the watch cache. */
-import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "../../api/types/rbac.v1.ts";
+import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "#api/types/rbac.v1.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { decodeStored } from "../registry/stored.ts";

@@ -2,7 +2,7 @@
  * Upstream's Node authorizer: a kubelet can access its own Node and Lease, its pods, and the objects that these refer
  * to. RBAC rules cannot express that. The admission plugin NodeRestriction checks the content of its writes.
  */
-import type { PolicyRule } from "../../api/types/rbac.v1.ts";
+import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
 import { nodeRules } from "./bootstrap-policy.ts";

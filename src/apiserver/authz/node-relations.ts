@@ -1,16 +1,10 @@
 /** Finds the objects that the pods of a node refer to, in the watch cache. Looks only at pods of this node. */
-import {
-  type Gateway,
-  isBoundTo,
-  mirrorAnnotation,
-  type ReferenceGrant,
-  type ResourceDefinition,
-} from "../../api/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../api/types/core.v1.ts";
-import type { Ingress } from "../../api/types/networking.v1.ts";
-import type { ResourceSlice } from "../../api/types/resource.v1.ts";
-import type { VolumeAttachment } from "../../api/types/storage.v1.ts";
-import { isCertificateOf, secretsOf } from "../../api/routing/index.ts";
+import { type Gateway, isBoundTo, mirrorAnnotation, type ReferenceGrant, type ResourceDefinition } from "#api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
+import type { ResourceSlice } from "#api/types/resource.v1.ts";
+import type { VolumeAttachment } from "#api/types/storage.v1.ts";
+import { isCertificateOf, secretsOf } from "#api/routing/index.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { ResourceCache } from "../cache/resource-cache.ts";
 import { nodeNameField, nodeNameOf } from "../cache/field-index.ts";

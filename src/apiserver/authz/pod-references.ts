@@ -1,5 +1,5 @@
 /** The names of the objects that a pod uses, by resource. All are in the pod's namespace. Pure. */
-import type { Pod, PodSpec, Volume } from "../../api/types/core.v1.ts";
+import type { Pod, PodSpec, Volume } from "#api/types/core.v1.ts";
 
 export type PodReferences = Readonly<
   Record<

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { PolicyRule, Subject } from "../../api/types/rbac.v1.ts";
+import type { PolicyRule, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import { denial, type Attributes } from "./attributes.ts";
 import { createAuthorizer } from "./authorizer.ts";

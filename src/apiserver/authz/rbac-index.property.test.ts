@@ -1,7 +1,7 @@
 /** The index beside a model that looks through everything each time: nothing is remembered for too long. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { ClusterRole, RoleBinding, Subject } from "../../api/types/rbac.v1.ts";
+import type { ClusterRole, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import { createAuthorizer, type Decision } from "./authorizer.ts";
 import { createRbacAuthorizer } from "./rbac-authorizer.ts";

@@ -2,14 +2,7 @@
  * Roles and bindings, indexed by their subjects. The cost of a decision depends on the bindings of the user and its
  * groups, not on the number of bindings in the cluster.
  */
-import type {
-  ClusterRole,
-  ClusterRoleBinding,
-  PolicyRule,
-  Role,
-  RoleBinding,
-  Subject,
-} from "../../api/types/rbac.v1.ts";
+import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import type { PathAttributes, ResourceAttributes } from "./attributes.ts";
 import { matchesPath, matchesResource } from "./rule-match.ts";

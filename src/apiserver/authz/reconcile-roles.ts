@@ -2,8 +2,8 @@
  * Updates existing built-in roles and bindings: adds what they lack and keeps the additions of administrators. Those
  * with the annotation `autoupdate: "false"` stay as they are.
  */
-import { semanticallyEqual } from "../../api/index.ts";
-import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding, Subject } from "../../api/types/rbac.v1.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { autoUpdateAnnotation } from "./bootstrap-policy.ts";
 import { compactRules, missingRules } from "./rule-cover.ts";
 

@@ -1,7 +1,7 @@
 /** Giving rights away and having them must agree: who covers a rule may do everything that the rule allows. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { PolicyRule } from "../../api/types/rbac.v1.ts";
+import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { compactRules, missingRules } from "./rule-cover.ts";
 import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 

@@ -1,5 +1,5 @@
 /** Whether the rules that a user holds cover the rules that the user wants to grant. */
-import type { PolicyRule } from "../../api/types/rbac.v1.ts";
+import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 
 /** The single rights in `wanted` that no rule of `owned` covers. */

@@ -1,5 +1,5 @@
 /** Whether an RBAC rule allows a request. */
-import type { PolicyRule } from "../../api/types/rbac.v1.ts";
+import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { ResourceAttributes } from "./attributes.ts";
 
 /** Ignores resourceNames: see `allowsName`. */

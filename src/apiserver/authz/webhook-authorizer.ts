@@ -1,9 +1,9 @@
 /** The mode Webhook: another server decides, by a SubjectAccessReview. */
-import { decodeParsed } from "../../api/index.ts";
-import { fromJson } from "../../api/cel/index.ts";
-import { atOnce, compileMatchConditions, conditionsMatch, ExpressionError } from "../../api/policies/index.ts";
-import type { SubjectAccessReview, SubjectAccessReviewStatus } from "../../api/types/authorization.v1.ts";
-import type { World } from "../../lib/base/index.ts";
+import { decodeParsed } from "#api/index.ts";
+import { fromJson } from "#api/cel/index.ts";
+import { atOnce, compileMatchConditions, conditionsMatch, ExpressionError } from "#api/policies/index.ts";
+import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/authorization.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import type { AccessWebhook } from "../access-settings.ts";
 import { AnswerCache } from "../outbound/answer-cache.ts";
 import type { SendReview } from "../outbound/review-server.ts";

@@ -1,20 +1,20 @@
 /** Creates the objects that every cluster has. Idempotent: runs at each start of each API server. */
-import { cloneJson, equalJson, familyOf, isLoopbackIp } from "../../lib/base/index.ts";
+import { cloneJson, equalJson, familyOf, isLoopbackIp } from "#lib/base/index.ts";
 import {
   bundledDefinitions,
   isReason,
   localVolumeDriver,
   type KubeObject,
   type ResourceDefinition,
-} from "../../api/index.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Endpoints, Service } from "../../api/types/core.v1.ts";
-import type { FlowSchema, PriorityLevelConfiguration } from "../../api/types/flowcontrol.v1.ts";
-import type { ServiceCIDR } from "../../api/types/networking.v1.ts";
-import type { PriorityClass } from "../../api/types/scheduling.v1.ts";
-import type { StorageClass } from "../../api/types/storage.v1.ts";
+} from "#api/index.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Endpoints, Service } from "#api/types/core.v1.ts";
+import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
+import type { ServiceCIDR } from "#api/types/networking.v1.ts";
+import type { PriorityClass } from "#api/types/scheduling.v1.ts";
+import type { StorageClass } from "#api/types/storage.v1.ts";
 import { systemClasses } from "../admission/plugins/priority.ts";
-import type { LeaderKey } from "../../store/mvcc/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { BootstrapPolicy } from "../authz/bootstrap-policy.ts";
 import { bootstrapRoles } from "./roles.ts";
 import { autoUpdateAnnotation, flowSchemas, priorityLevels } from "../flow-control/bootstrap-flows.ts";

@@ -1,9 +1,9 @@
 /**
  * Creates the built-in roles and bindings, or adds their missing rules and subjects. All at once, since there are many.
  */
-import { cloneJson } from "../../lib/base/index.ts";
-import { isReason, type KubeObject, type ResourceDefinition } from "../../api/index.ts";
-import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "../../api/types/rbac.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { isReason, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "#api/types/rbac.v1.ts";
 import type { BootstrapPolicy } from "../authz/bootstrap-policy.ts";
 import { reconciledBinding, reconciledRole } from "../authz/reconcile-roles.ts";
 import { rbacGroup } from "../authz/rbac-index.ts";

@@ -2,9 +2,9 @@
  * Creates the IPAddresses of Services that have none: those of a cluster of an earlier version, which reserved addresses
  * by keys of their own.
  */
-import type { Service } from "../../api/types/core.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
 import { claimPrefix, prefixEnd } from "../registry/keys.ts";
 import { addressKey, addressOf } from "../registry/lifecycle/ip-addresses.ts";

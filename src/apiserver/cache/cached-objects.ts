@@ -1,6 +1,6 @@
 /** Objects of the watch cache, found by group and resource. */
-import type { KubeObject, ResourceDefinition, ResourceName } from "../../api/index.ts";
-import type { DeepReadonly } from "../../lib/base/index.ts";
+import type { KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
 import { objectKey, type ObjectKey } from "../registry/keys.ts";
 import type { Versions } from "../registry/versions.ts";
 import { convertEntries } from "./custom-conversion.ts";

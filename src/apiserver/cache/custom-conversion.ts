@@ -2,7 +2,7 @@
  * Cache entries and events of a custom resource in one of its versions (see `registry/custom-conversion.ts`). Each
  * entry is converted once, and the result is kept as long as the entry.
  */
-import type { ResourceDefinition } from "../../api/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
 import { convertCustomValues } from "../registry/custom-conversion.ts";
 import { CacheEntry, CacheEvent } from "./entry.ts";
 import type { CacheWatcher, ResourceCache } from "./resource-cache.ts";

@@ -1,4 +1,4 @@
-import type { KubeObject } from "../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { decodeStored } from "../registry/stored.ts";
 import type { ResourceCache } from "./resource-cache.ts";
 

@@ -1,8 +1,8 @@
 /**
  * An entry of the watch cache: stored bytes, and the labels and fields that selectors match, parsed when first needed.
  */
-import type { KubeObject, LocalEvent, ResourceDefinition, WatchEventType } from "../../api/index.ts";
-import type { PastKeyValue } from "../../store/mvcc/index.ts";
+import type { KubeObject, LocalEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
+import type { PastKeyValue } from "#store/mvcc/index.ts";
 import { textOfBinary } from "../registry/keys.ts";
 import { decodeShared } from "../registry/shortcuts/shared-objects.ts";
 import type { Stored } from "../registry/stored.ts";

@@ -1,5 +1,5 @@
 /** Finds the objects for a reader, and the watchers for an object, by the value of one field. */
-import type { ResourceDefinition } from "../../api/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
 import type { CacheEntry, CacheFollower } from "./entry.ts";
 
 /** An equality in a selector: one object, or `spec.nodeName` as in a kubelet's watch. */

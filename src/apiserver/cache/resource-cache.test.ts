@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { resources } from "../../api/index.ts";
+import { resources } from "#api/index.ts";
 import { resourcePrefix } from "../registry/keys.ts";
 import { ResourceCache, type CacheWatcher } from "./resource-cache.ts";
 import { keyTrigger, nodeNameField, nodeNameOf, type Trigger } from "./field-index.ts";

@@ -3,9 +3,9 @@
  *
  * All methods are synchronous, so between two callbacks of the store every reader sees the same revision.
  */
-import { Table } from "../../lib/base/index.ts";
-import { type KeyValue, OrderedIndex, type StorageEvent } from "../../store/mvcc/index.ts";
-import { isUnreadable, unreadableError } from "../encryption/index.ts";
+import { Table } from "#lib/base/index.ts";
+import { type KeyValue, OrderedIndex, type StorageEvent } from "#store/mvcc/index.ts";
+import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
 import { namespacePrefix, prefixEnd } from "../registry/keys.ts";
 import { CacheEntry, CacheEvent, type CacheFollower } from "./entry.ts";
 import { FieldIndex, keyField, type Trigger } from "./field-index.ts";

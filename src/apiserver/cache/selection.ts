@@ -11,7 +11,7 @@ import {
   type FieldSelector,
   type ResourceDefinition,
   type Selector,
-} from "../../api/index.ts";
+} from "#api/index.ts";
 import type { Pause } from "../large/turns.ts";
 import { objectKey, resourcePrefix } from "../registry/keys.ts";
 import type { Versions } from "../registry/versions.ts";

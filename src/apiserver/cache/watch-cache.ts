@@ -7,10 +7,10 @@
  * holds objects whether or not a definition for them is served, so a custom resource is complete as soon as it is
  * served.
  */
-import { type Cancel, repeat, type World } from "../../lib/base/index.ts";
-import type { ResourceDefinition } from "../../api/index.ts";
-import type { KeyValue, Storage, StorageError, StorageEvent, WatchHandle } from "../../store/mvcc/index.ts";
-import { isUnreadable } from "../encryption/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
+import type { KeyValue, Storage, StorageError, StorageEvent, WatchHandle } from "#store/mvcc/index.ts";
+import { isUnreadable } from "#apiserver/encryption/index.ts";
 import { claimPrefix, prefixEnd, registryPrefix, resourcePrefix } from "../registry/keys.ts";
 import { tooLargeResourceVersion } from "../registry/errors.ts";
 import { ResourceCache } from "./resource-cache.ts";

@@ -6,9 +6,9 @@
  *
  * The reader pulls: events are encoded when it has room, so an idle watch costs its list of events only.
  */
-import { concatBytes } from "../../lib/base/index.ts";
-import type { KubeObject, LocalEvent, WatchEventType } from "../../api/index.ts";
-import type { Status } from "../../api/types/meta.v1.ts";
+import { concatBytes } from "#lib/base/index.ts";
+import type { KubeObject, LocalEvent, WatchEventType } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import { CacheEntry, type CacheEvent, type Encoded, type EventEncoder } from "./entry.ts";
 import type { CacheWatcher, ResourceCache } from "./resource-cache.ts";
 import type { Trigger } from "./field-index.ts";

@@ -1,8 +1,8 @@
 /** Converts custom resources by the conversion webhook of their definition. */
-import { internalError } from "../../api/index.ts";
-import type { CustomResourceConversion } from "../../api/types/apiextensions.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import { conversionReview, type Convert, convertedObjects } from "../../api/crd/index.ts";
+import { internalError } from "#api/index.ts";
+import type { CustomResourceConversion } from "#api/types/apiextensions.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { conversionReview, type Convert, convertedObjects } from "#api/crd/index.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 
 const timeoutMs = 30_000;

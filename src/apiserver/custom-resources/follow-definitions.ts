@@ -2,10 +2,10 @@
  * Adds the resources of CustomResourceDefinitions to the served ones when the watch cache has a definition, and removes
  * them with it.
  */
-import { isConditionTrue } from "../../api/index.ts";
-import type { CustomResourceDefinition } from "../../api/types/apiextensions.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import { isBeingDeleted, resourcesOf, versionsServed } from "../../api/crd/index.ts";
+import { isConditionTrue } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { isBeingDeleted, resourcesOf, versionsServed } from "#api/crd/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import { decodeStored } from "../registry/stored.ts";

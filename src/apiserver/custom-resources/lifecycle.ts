@@ -2,8 +2,8 @@
  * A deleted CustomResourceDefinition stays until its objects are deleted. A controller then removes the finalizer that
  * this file adds.
  */
-import { findCondition, formatTime, type KubeObject, setCondition } from "../../api/index.ts";
-import type { CustomResourceDefinition } from "../../api/types/apiextensions.v1.ts";
+import { findCondition, formatTime, type KubeObject, setCondition } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { LifecycleRules } from "../registry/lifecycle/rules.ts";
 
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defineResource, resources, type ResourceDefinition } from "../../api/index.ts";
+import { defineResource, resources, type ResourceDefinition } from "#api/index.ts";
 import { Versions } from "../registry/versions.ts";
 import { aggregated, apiGroup, apiGroupList, apiResourceList, versionsOf, type DiscoverySource } from "./documents.ts";
 

@@ -1,9 +1,9 @@
 /** Discovery documents: the older ones for each group version, and the aggregated one. Pure. */
-import { compareVersions, groupVersion, type ResourceDefinition, type Subresource } from "../../api/index.ts";
-import type { APIGroup, APIGroupList, APIResource, APIResourceList, APIVersions } from "../../api/types/meta.v1.ts";
+import { compareVersions, groupVersion, type ResourceDefinition, type Subresource } from "#api/index.ts";
+import type { APIGroup, APIGroupList, APIResource, APIResourceList, APIVersions } from "#api/types/meta.v1.ts";
 import { groupPriority, versionPriority, type Priority } from "../aggregation/priorities.ts";
-import { storageVersionHash } from "../edge/storage-version-hash.ts";
-import type { APIGroupDiscovery, APIResourceDiscovery } from "../../api/types/apidiscovery.v2.ts";
+import { storageVersionHash } from "./storage-version-hash.ts";
+import type { APIGroupDiscovery, APIResourceDiscovery } from "#api/types/apidiscovery.v2.ts";
 
 export interface DiscoverySource {
   readonly catalogue: {

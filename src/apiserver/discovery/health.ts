@@ -1,7 +1,7 @@
 /** `/healthz`, `/livez`, `/readyz`: named checks, one line each with `?verbose`. `/metrics/slis` has their results. */
-import { unknownPath } from "../../api/index.ts";
-import { formatFamily, formatLabels } from "../../lib/base/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { unknownPath } from "#api/index.ts";
+import { formatFamily, formatLabels } from "#lib/base/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 
 export interface HealthCheck {

@@ -10,8 +10,8 @@ import {
   type OpenApiV2,
   unknownPath,
   type ResourceDefinition,
-} from "../../api/index.ts";
-import type { Clock } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import type { RequestContext } from "../context.ts";
 import { parseAccept } from "../handlers/response/negotiate.ts";
 import type { VersionInfo } from "../types.ts";

@@ -9,8 +9,8 @@ import {
   notSupported,
   parseYamlDocuments,
   required,
-} from "../../api/index.ts";
-import { isJsonObject, type JsonObject, parseDuration } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import { isJsonObject, type JsonObject, parseDuration } from "#lib/base/index.ts";
 
 export interface EncryptionRule {
   /** `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group), `*.*`. */

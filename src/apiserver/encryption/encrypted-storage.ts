@@ -3,8 +3,8 @@
  * all its parts see plain values, and log, snapshots, history, backups, the etcd API and an external etcd get encrypted
  * ones. Values of other resources pass unchanged, at the price of looking at their first byte.
  */
-import { internalError } from "../../api/index.ts";
-import type { World } from "../../lib/base/index.ts";
+import { internalError } from "#api/index.ts";
+import type { World } from "#lib/base/index.ts";
 import type {
   KeyValue,
   Op,
@@ -16,7 +16,7 @@ import type {
   TxnRequest,
   TxnResponse,
   WatchSink,
-} from "../../store/mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import type { ResourceTransformers } from "./resource-transformers.ts";
 import { unreadableValue } from "./unreadable.ts";
 

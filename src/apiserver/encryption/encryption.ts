@@ -1,7 +1,7 @@
 /** The encryption of a server: joins keys, settings and the encrypted view of the store. */
-import type { ResourceDefinition } from "../../api/index.ts";
-import type { Cancel } from "../../lib/base/index.ts";
-import type { LeaderKey, Past, Storage } from "../../store/mvcc/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
+import type { Cancel } from "#lib/base/index.ts";
+import type { LeaderKey, Past, Storage } from "#store/mvcc/index.ts";
 import { encryptedPast, encryptedStorage } from "./encrypted-storage.ts";
 import { afterRewrite, planLeader, serversUnlike, waitsFor } from "./key-plan.ts";
 import { ClusterKeys, type ClusterKeysOptions } from "./keys.ts";

@@ -6,7 +6,7 @@
  *
  * Each step follows from what the store says, so a crash between two steps loses nothing.
  */
-import { formats } from "../../lib/base/index.ts";
+import { formats } from "#lib/base/index.ts";
 import { type EncryptionRecords, handoverId, type RingRecord, type ServerRecord } from "./key-records.ts";
 
 export interface ServerView {

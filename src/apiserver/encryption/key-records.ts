@@ -2,7 +2,7 @@
  * What the store says about the cluster's own keys. The keys themselves are on the disks of the servers; the store has
  * only their names. While a key is handed to servers that lack it, the store also has it, encrypted.
  */
-import { refuseNewerFormat } from "../../lib/base/index.ts";
+import { refuseNewerFormat } from "#lib/base/index.ts";
 
 export const encryptionPrefix = "/kubun/encryption/";
 export const ringKey = `${encryptionPrefix}ring`;
@@ -42,7 +42,7 @@ export interface Settled {
 /** What one server has. */
 export interface ServerRecord {
   readonly keys: readonly string[];
-  /** Keys for this server are encrypted with these two: see `edge/key-exchange.ts`. */
+  /** Keys for this server are encrypted with these two: see `key-exchange.ts`. */
   readonly publicKey: string;
   readonly secretName: string;
   /** How it stores new values: see `ResourceTransformers.form`. */

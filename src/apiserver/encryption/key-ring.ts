@@ -2,7 +2,7 @@
  * The cluster's own keys, which encrypt Secrets unless a configuration says otherwise. They lie on the disks of the
  * servers, and the store has their names (`key-records.ts`).
  */
-import { type Cipher, seededGcm } from "./edge/ciphers.ts";
+import { type Cipher, seededGcm } from "./ciphers.ts";
 import { bytesOf, startsWith, type Transformer } from "./transformer.ts";
 
 export interface DataKey {

@@ -2,10 +2,10 @@
  * The cluster's own keys on one server: reads and writes them on its disk, exchanges them with the other servers through
  * the store, and keeps the ring current. `key-plan.ts` decides each step.
  */
-import { type Cancel, formats, type World } from "../../lib/base/index.ts";
-import { type LeaderKey, type Op, type Storage, txnAsLeader, type WatchHandle } from "../../store/mvcc/index.ts";
-import { fingerprint, newKey } from "./edge/ciphers.ts";
-import { KeyExchange } from "./edge/key-exchange.ts";
+import { type Cancel, formats, type World } from "#lib/base/index.ts";
+import { type LeaderKey, type Op, type Storage, txnAsLeader, type WatchHandle } from "#store/mvcc/index.ts";
+import { fingerprint, newKey } from "./ciphers.ts";
+import { KeyExchange } from "./key-exchange.ts";
 import {
   type LeaderStep,
   planLeader,

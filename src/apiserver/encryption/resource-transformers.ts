@@ -1,5 +1,5 @@
 /** Which transformer a value has, by its key in the store. */
-import type { ResourceDefinition } from "../../api/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
 import type { GroupResource } from "./configuration.ts";
 import { isEncrypted, startsWith, type Transformer } from "./transformer.ts";
 

@@ -3,7 +3,7 @@
  * after a change of the settings, and after a new key. As with upstream's storage migration, the object stays the same
  * and gets a new resourceVersion. A value that changes meanwhile is left alone: its writer has encrypted it.
  */
-import type { World } from "../../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import {
   type KeyValue,
   type LeaderKey,
@@ -11,7 +11,7 @@ import {
   StorageError,
   txnAsLeader,
   type TxnRequest,
-} from "../../store/mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import { KeyRing } from "./key-ring.ts";
 import type { ResourceTransformers } from "./resource-transformers.ts";
 

@@ -2,14 +2,14 @@
  * The transformers that an EncryptionConfiguration asks for. With `reloads`, the file is read again every ten seconds. A
  * file with mistakes changes nothing, and the log says why.
  */
-import { type Cancel, repeat, type World } from "../../lib/base/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import {
   type EncryptionRule,
   groupResourceOf,
   parseEncryptionConfiguration,
   type ProviderConfiguration,
 } from "./configuration.ts";
-import { aesCbc, aesGcm, secretbox } from "./edge/ciphers.ts";
+import { aesCbc, aesGcm, secretbox } from "./ciphers.ts";
 import { kmsService } from "./kms/kms-service.ts";
 import { KmsTransformer } from "./kms/kms-transformer.ts";
 import type { TransformerRule } from "./resource-transformers.ts";

@@ -1,5 +1,5 @@
 /** What encrypts the values of the store. The word is upstream's. */
-import type { Cipher } from "./edge/ciphers.ts";
+import type { Cipher } from "./ciphers.ts";
 
 export interface Transformer {
   /** Its values begin with these bytes. Empty: values that are not encrypted. */

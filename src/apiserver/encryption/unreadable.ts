@@ -2,7 +2,7 @@
  * A value that cannot be decrypted is replaced by one that says why. It begins like an encrypted value, so it is never
  * taken for an object. One such value must not keep others from being read.
  */
-import { type ApiError, internalError } from "../../api/index.ts";
+import { type ApiError, internalError } from "#api/index.ts";
 import { bytesOf, startsWith } from "./transformer.ts";
 
 const prefix = bytesOf("k8s:enc:unreadable:");

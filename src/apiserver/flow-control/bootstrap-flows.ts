@@ -6,7 +6,7 @@ import type {
   PriorityLevelConfiguration,
   ResourcePolicyRule,
   Subject,
-} from "../../api/types/flowcontrol.v1.ts";
+} from "#api/types/flowcontrol.v1.ts";
 
 export const autoUpdateAnnotation = "apf.kubernetes.io/autoupdate-spec";
 const annotations = { [autoUpdateAnnotation]: "true" };

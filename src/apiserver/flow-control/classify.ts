@@ -1,5 +1,5 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
-import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "../../api/types/flowcontrol.v1.ts";
+import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
 import type { UserInfo } from "../types.ts";
 
 export interface FlowRequest {

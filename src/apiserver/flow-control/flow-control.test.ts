@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { PriorityLevelConfiguration } from "../../api/types/flowcontrol.v1.ts";
-import { createFakeWorld, mulberry32 } from "../../lib/base/fake-world.ts";
+import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
+import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
 import type { UserInfo } from "../types.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
 import { Classifier, type FlowRequest } from "./classify.ts";

@@ -6,9 +6,9 @@
  * A client without a seat gets one even if none is free, up to the number of seats that the level has. So requests that
  * hardly end, such as slow uploads, do not stop other clients. Upstream lets them wait.
  */
-import { tooManyRequests } from "../../api/index.ts";
-import type { FlowSchema, PriorityLevelConfiguration } from "../../api/types/flowcontrol.v1.ts";
-import type { Cancel, Clock } from "../../lib/base/index.ts";
+import { tooManyRequests } from "#api/index.ts";
+import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import { Classifier, type Flow, type FlowRequest } from "./classify.ts";
 import { hasSeat, sharesOf, shareOut, type LevelSeats } from "./levels.ts";

@@ -1,10 +1,10 @@
 /** Configures flow control by the FlowSchemas and PriorityLevelConfigurations in the watch cache. */
-import type { FlowSchema, PriorityLevelConfiguration } from "../../api/types/flowcontrol.v1.ts";
+import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { decodeStored } from "../registry/stored.ts";
 import type { Versions } from "../registry/versions.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import type { Limits } from "../limits.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
 import { FlowControl } from "./flow-control.ts";

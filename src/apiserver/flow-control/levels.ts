@@ -1,5 +1,5 @@
 /** The seats of each priority level, and how levels lend them to each other. Pure. */
-import type { PriorityLevelConfiguration } from "../../api/types/flowcontrol.v1.ts";
+import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 
 export interface LevelSeats {
   /** Seats that the level can always use. */

@@ -1,6 +1,6 @@
 /** ComponentStatuses: the health of the control plane's parts, under upstream's names. */
-import { notFound, parseLabelSelector, selectorMatches } from "../../api/index.ts";
-import type { ComponentStatus } from "../../api/types/core.v1.ts";
+import { notFound, parseLabelSelector, selectorMatches } from "#api/index.ts";
+import type { ComponentStatus } from "#api/types/core.v1.ts";
 import { type HealthCheck, problemOf, storeCheck } from "../discovery/health.ts";
 import { resourceName } from "../registry/keys.ts";
 import type { ResourceRequest } from "./request.ts";

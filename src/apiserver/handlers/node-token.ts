@@ -1,7 +1,7 @@
 /** Which tokens of ServiceAccounts a kubelet may request: those that pods on its node use. */
-import { forbidden } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import type { CSIDriver } from "../../api/types/storage.v1.ts";
+import { forbidden } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { CSIDriver } from "#api/types/storage.v1.ts";
 import { nodeNameOf } from "../authz/node-authorizer.ts";
 import type { ResourceRequest } from "./request.ts";
 

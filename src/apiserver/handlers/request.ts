@@ -1,7 +1,7 @@
 /** The request that all handlers of resources get, and checks that they share. */
-import { ApiError, badRequest, type KubeObject, methodNotAllowed, type ResourceDefinition } from "../../api/index.ts";
+import { ApiError, badRequest, type KubeObject, methodNotAllowed, type ResourceDefinition } from "#api/index.ts";
 import { addWarning, type RequestContext } from "../context.ts";
-import type { DeleteOptions } from "../../api/types/meta.v1.ts";
+import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { parseSelection, type Selection } from "../cache/selection.ts";
 import type { AdmissionOperation } from "../admission/plugin.ts";
 import { resourceName } from "../registry/keys.ts";

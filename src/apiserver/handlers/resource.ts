@@ -7,7 +7,7 @@ import {
   type ResourceDefinition,
   type Subresource,
   badRequest,
-} from "../../api/index.ts";
+} from "#api/index.ts";
 import { addWarning, type RequestContext } from "../context.ts";
 import type { StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";

@@ -10,8 +10,8 @@ import {
   type FieldError,
   type KubeObject,
   type ResourceDefinition,
-} from "../../api/index.ts";
-import type { SelfSubjectReview, TokenReview } from "../../api/types/authentication.v1.ts";
+} from "#api/index.ts";
+import type { SelfSubjectReview, TokenReview } from "#api/types/authentication.v1.ts";
 import type {
   LocalSubjectAccessReview,
   NonResourceAttributes,
@@ -20,7 +20,7 @@ import type {
   SelfSubjectRulesReview,
   SubjectAccessReview,
   SubjectAccessReviewStatus,
-} from "../../api/types/authorization.v1.ts";
+} from "#api/types/authorization.v1.ts";
 import { TokenError } from "../authn/token-authenticator.ts";
 import { type Attributes, selectedFields } from "../authz/attributes.ts";
 import type { UserInfo } from "../types.ts";

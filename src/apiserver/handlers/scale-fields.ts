@@ -10,8 +10,8 @@ import {
   type KubeObject,
   type ResourceDefinition,
   type ScalePaths,
-} from "../../api/index.ts";
-import type { LabelSelector } from "../../api/types/meta.v1.ts";
+} from "#api/index.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 
 export interface ScaleFields {
   read(object: KubeObject): { readonly wanted: number; readonly present: number; readonly selector: string };

@@ -1,5 +1,5 @@
 /** `/scale`: reads and sets the replicas of any workload. */
-import { cloneJson, type DeepReadonly } from "../../lib/base/index.ts";
+import { cloneJson, type DeepReadonly } from "#lib/base/index.ts";
 import {
   ageColumn,
   checkConfiguration,
@@ -13,8 +13,8 @@ import {
   typeOf,
   type KubeObject,
   type ResourceDefinition,
-} from "../../api/index.ts";
-import type { Scale } from "../../api/types/autoscaling.v1.ts";
+} from "#api/index.ts";
+import type { Scale } from "#api/types/autoscaling.v1.ts";
 import { checkPreconditions, type StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";
 import { copyOf } from "../registry/copy.ts";

@@ -1,6 +1,6 @@
 /** The parts of the API server that handlers use. */
-import type { World } from "../../lib/base/index.ts";
-import type { Past, Storage } from "../../store/mvcc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import type { Past, Storage } from "#store/mvcc/index.ts";
 import type { Access } from "../access.ts";
 import type { StaticFolders } from "../admission/static/folders.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
@@ -13,7 +13,7 @@ import type { HealthCheck } from "../discovery/health.ts";
 import type { Metrics } from "../metrics.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
 import type { Backends } from "../outbound/target.ts";
-import type { Transport } from "../edge/http-transport.ts";
+import type { Transport } from "../outbound/http-transport.ts";
 import type { DisruptionBudgets } from "../registry/lifecycle/disruption-budgets.ts";
 import type { FieldOwners } from "../registry/field-owners.ts";
 import type { TemplateCache } from "../registry/shortcuts/template-cache.ts";

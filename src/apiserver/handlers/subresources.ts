@@ -1,5 +1,5 @@
 /** The handlers of subresources that do not return their parent, by name. */
-import type { Subresource } from "../../api/index.ts";
+import type { Subresource } from "#api/index.ts";
 import { handleBinding } from "./pods/binding.ts";
 import { handleEviction } from "./pods/eviction.ts";
 import { handleExec, handleLog, handlePortForward } from "./pods/logs-and-exec.ts";

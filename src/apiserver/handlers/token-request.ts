@@ -10,9 +10,9 @@ import {
   methodNotAllowed,
   notFound,
   type FieldError,
-} from "../../api/index.ts";
-import type { TokenRequest } from "../../api/types/authentication.v1.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { TokenRequest } from "#api/types/authentication.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { ObjectRef } from "../authn/service-account-tokens.ts";
 import { checkNodeToken } from "./node-token.ts";
 import { decodeKind, isDryRun } from "./write/decode.ts";

@@ -1,6 +1,6 @@
 /** Kinds that are answered but never stored: reviews, bindings and metrics. To add one, add an item to the list. */
-import { defineResource, type ResourceDefinition } from "../../api/index.ts";
-import type { Binding } from "../../api/types/core.v1.ts";
+import { defineResource, type ResourceDefinition } from "#api/index.ts";
+import type { Binding } from "#api/types/core.v1.ts";
 import { nodeMetrics, podMetrics, readMetrics } from "../resource-metrics/handler.ts";
 import { bind } from "./pods/binding.ts";
 import { decodeKind } from "./write/decode.ts";

@@ -2,9 +2,9 @@
  * Work on large objects, which would hold up all other requests. The pure parts run on a helper thread. What is left for
  * this thread gets a turn of the event loop of its own, so others wait for one such part at most.
  */
-import { type FieldError, type ResourceDefinition, unknownPath } from "../../api/index.ts";
-import { briefly } from "../../api/crd/index.ts";
-import { type Clock, jsonLength } from "../../lib/base/index.ts";
+import { type FieldError, type ResourceDefinition, unknownPath } from "#api/index.ts";
+import { briefly } from "#api/crd/index.ts";
+import { type Clock, jsonLength } from "#lib/base/index.ts";
 import type { FieldOwners } from "../registry/field-owners.ts";
 import type { Versions } from "../registry/versions.ts";
 import { createLargeTasks, type LargeTasks, type ResourceReference, validate } from "./tasks.ts";

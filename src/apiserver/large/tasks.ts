@@ -15,8 +15,8 @@ import {
   validateForCreate,
   validateForStatusUpdate,
   validateForUpdate,
-} from "../../api/index.ts";
-import type { CustomResourceDefinition } from "../../api/types/apiextensions.v1.ts";
+} from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { encodeObject, type ObjectFormat } from "../handlers/response/encoders.ts";
 import type { FieldOwners, FieldWrite } from "../registry/field-owners.ts";
 import type { Stored } from "../registry/stored.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Clock } from "../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import { Turns } from "./turns.ts";
 
 /** Time passes only by `work`. A turn of the event loop runs the callbacks that were added in the one before. */

@@ -1,5 +1,5 @@
 /** Lets requests with much work take turns, so that others wait for one part of it at most. */
-import type { Clock } from "../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 
 /** Loops over many objects let others work after this time. */
 const sliceMs = 10;

@@ -1,7 +1,7 @@
 /**
  * Remembers answers of other servers for a time. Equal questions that come before the answer wait for the same one.
  */
-import { BoundedCache, type Clock } from "../../lib/base/index.ts";
+import { BoundedCache, type Clock } from "#lib/base/index.ts";
 
 interface Entry<Answer> {
   readonly answer: Answer;

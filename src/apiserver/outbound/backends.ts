@@ -1,6 +1,6 @@
 /** Services and their EndpointSlices, from the watch cache. */
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Service } from "../../api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import { objectKey } from "../registry/keys.ts";
 import type { Versions } from "../registry/versions.ts";

@@ -1,6 +1,6 @@
 /** One request to a server outside of this process, and its whole response, within a timeout. */
-import { concatBytes, type World } from "../../lib/base/index.ts";
-import type { OutboundRequest, Transport } from "../edge/http-transport.ts";
+import { concatBytes, type World } from "#lib/base/index.ts";
+import type { OutboundRequest, Transport } from "./http-transport.ts";
 import { sendToOne } from "./failover.ts";
 
 export interface ExchangeRequest extends Omit<OutboundRequest, "address" | "signal"> {

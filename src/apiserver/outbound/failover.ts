@@ -1,4 +1,4 @@
-import type { Random } from "../../lib/base/index.ts";
+import type { Random } from "#lib/base/index.ts";
 import { describeFailure, neverConnected } from "./failure.ts";
 import type { Target } from "./target.ts";
 

@@ -1,7 +1,7 @@
 /** Servers that answer reviews of tokens and of access, at the address of a kubeconfig. */
-import { type World, sleep } from "../../lib/base/index.ts";
+import { type World, sleep } from "#lib/base/index.ts";
 import type { ReviewServer } from "../access-settings.ts";
-import type { Transport } from "../edge/http-transport.ts";
+import type { Transport } from "./http-transport.ts";
 import { exchange, type ExchangeAnswer } from "./exchange.ts";
 import { atUrl } from "./target.ts";
 import { jsonHeaders, parseAnswer } from "./webhook-client.ts";

@@ -1,7 +1,7 @@
 /** The addresses of a webhook or an extension server, from a URL or the ready endpoints of a Service. Pure. */
-import { joinHostPort } from "../../lib/base/index.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Service } from "../../api/types/core.v1.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
 
 /** Part of webhook configurations and CustomResourceDefinitions. Either `url` or `service` is set. */
 export interface ClientConfig {

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../lib/pki/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createAuthority, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { WebhookClient } from "./webhook-client.ts";
 import type { Backends, ClientConfig } from "./target.ts";
-import { httpTransport } from "../edge/http-transport.ts";
+import { httpTransport } from "./http-transport.ts";
 
 const nowMs = Date.now();
 const world = createSystemWorld({ level: "error" });

@@ -1,9 +1,9 @@
 /** Calls webhooks: sends JSON, and expects JSON within a timeout. */
-import type { World } from "../../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { exchange, type ExchangeAnswer } from "./exchange.ts";
 import { describeStatus } from "./failure.ts";
 import { addressesOf, targetOf, type Backends, type ClientConfig } from "./target.ts";
-import type { Transport } from "../edge/http-transport.ts";
+import type { Transport } from "./http-transport.ts";
 
 export interface WebhookCall {
   readonly clientConfig: ClientConfig;

@@ -1,8 +1,8 @@
 /**
  * Copies of objects that many readers share. managedFields are long and never changed in place, so copies share them.
  */
-import type { KubeObject } from "../../api/index.ts";
-import { cloneJson, equalJson, type DeepReadonly } from "../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { cloneJson, equalJson, type DeepReadonly } from "#lib/base/index.ts";
 
 type Change = (current: KubeObject) => KubeObject;
 

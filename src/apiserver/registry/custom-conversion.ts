@@ -2,7 +2,7 @@
  * Custom resources are stored in the version in which they were written, and as the schema was then. Readers get the
  * version they ask for, as the schema is now.
  */
-import type { ResourceDefinition } from "../../api/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
 import { decodeStored, encodeStored, type Stored } from "./stored.ts";
 
 /** Stored values in the version of `definition`, in order. A value that needs no conversion stays the same array. */

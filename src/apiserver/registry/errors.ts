@@ -10,9 +10,9 @@ import {
   serviceUnavailable,
   timeout,
   type ResourceName,
-} from "../../api/index.ts";
-import { unreachable } from "../../lib/base/index.ts";
-import { PastError, StorageError } from "../../store/mvcc/index.ts";
+} from "#api/index.ts";
+import { unreachable } from "#lib/base/index.ts";
+import { PastError, StorageError } from "#store/mvcc/index.ts";
 
 /** Returns other errors unchanged. The chain logs them and answers InternalError. */
 export function statusOfStorageError(error: unknown, of: ResourceName, operation: string): unknown {

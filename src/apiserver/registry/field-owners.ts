@@ -20,8 +20,8 @@ import {
   type ResourceDefinition,
   typeOf,
   type Writer,
-} from "../../api/index.ts";
-import type { DeepReadonly, JsonObject } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import type { DeepReadonly, JsonObject } from "#lib/base/index.ts";
 import { withoutOwners } from "./copy.ts";
 import type { Versions } from "./versions.ts";
 

@@ -1,4 +1,4 @@
-import type { Random } from "../../lib/base/index.ts";
+import type { Random } from "#lib/base/index.ts";
 
 /** Without vowels and digits that look like letters, so that no words appear. */
 const alphabet = "bcdfghjklmnpqrstvwxz2456789";

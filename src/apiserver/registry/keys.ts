@@ -1,6 +1,6 @@
 /** Keys of the store. They are binary strings: one code unit per byte of UTF-8. */
-import type { KubeObject, ResourceDefinition, ResourceName } from "../../api/index.ts";
-import type { DeepReadonly } from "../../lib/base/index.ts";
+import type { KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
 
 export const registryPrefix = "/registry/";
 

@@ -17,8 +17,8 @@ import {
   serverTimeout,
   type KubeObject,
   type ResourceDefinition,
-} from "../../api/index.ts";
-import { equalJson, KeyedLock, type DeepReadonly } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import { equalJson, KeyedLock, type DeepReadonly } from "#lib/base/index.ts";
 import {
   txnAsLeader,
   type Compare,
@@ -27,8 +27,8 @@ import {
   type Storage,
   type TxnRequest,
   type TxnResponse,
-} from "../../store/mvcc/index.ts";
-import { isUnreadable, unreadableError } from "../encryption/index.ts";
+} from "#store/mvcc/index.ts";
+import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
 import { copyOf, isUnchanged, withoutOwners } from "./copy.ts";
 import { convertCustomValues, needsMigration } from "./custom-conversion.ts";
 import { mapStorageErrors, storeValueBytesMax } from "./errors.ts";

@@ -15,9 +15,9 @@ import {
   invalid,
   type KubeObject,
   type ResourceDefinition,
-} from "../../api/index.ts";
-import { cloneJson, type DeepReadonly, type World } from "../../lib/base/index.ts";
-import type { LeaderKey } from "../../store/mvcc/index.ts";
+} from "#api/index.ts";
+import { cloneJson, type DeepReadonly, type World } from "#lib/base/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
 import type { AdmissionOperation, AdmissionRequest, ClientRequest } from "../admission/plugin.ts";
 import type { UserInfo } from "../types.ts";

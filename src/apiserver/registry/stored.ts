@@ -3,8 +3,8 @@
  * apiVersion, kind and metadata. Because the beginning is known, a response is the stored bytes with the
  * resourceVersion inserted. Reading needs no parsing.
  */
-import { groupVersion, type KubeObject, managedFieldsText } from "../../api/index.ts";
-import { assert } from "../../lib/base/index.ts";
+import { groupVersion, type KubeObject, managedFieldsText } from "#api/index.ts";
+import { assert } from "#lib/base/index.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

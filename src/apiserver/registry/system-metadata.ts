@@ -1,5 +1,5 @@
 /** The fields of metadata that the server sets, whatever a client sends. Pure. */
-import { formatTime, groupVersion, type KubeObject, type ResourceDefinition } from "../../api/index.ts";
+import { formatTime, groupVersion, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 
 export function clearSystemMetadata({ metadata }: KubeObject): void {
   delete metadata.uid;

@@ -13,8 +13,8 @@ import {
   type ResourceDefinition,
   type StrategyContext,
   type Subresource,
-} from "../../api/index.ts";
-import { equalJson, type DeepReadonly } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import { equalJson, type DeepReadonly } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import { copyOf } from "./copy.ts";
 import { resourceName } from "./keys.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defineResource, type ResourceDefinition } from "../../api/index.ts";
+import { defineResource, type ResourceDefinition } from "#api/index.ts";
 import { Versions } from "./versions.ts";
 
 const define = (group: string, plural: string, version = "v1"): ResourceDefinition =>

@@ -6,8 +6,8 @@
  * `groups` never change: after a change there are new ones. So a value that was derived from an array is valid as long
  * as the array is the current one. `whenGone` reports that a definition is no longer served.
  */
-import { groupVersion, type KubeObject, type ResourceDefinition } from "../../api/index.ts";
-import { assert, type DeepReadonly } from "../../lib/base/index.ts";
+import { groupVersion, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import { assert, type DeepReadonly } from "#lib/base/index.ts";
 import { resourcePrefix } from "./keys.ts";
 import { decodeShared } from "./shortcuts/shared-objects.ts";
 import { decodeStored, spliceOffset, type Stored } from "./stored.ts";

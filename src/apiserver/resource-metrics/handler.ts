@@ -10,10 +10,10 @@ import {
   nameColumn,
   notFound,
   textColumn,
-} from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
-import type { NodeMetrics, PodMetrics } from "../../api/types/metrics.v1beta1.ts";
-import type { DeepReadonly } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
 import { parseSelection } from "../cache/selection.ts";
 import { list } from "../handlers/read/list.ts";
 import type { ResourceRequest } from "../handlers/request.ts";

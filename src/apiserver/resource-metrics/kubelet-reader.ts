@@ -1,6 +1,6 @@
 /** Reads `/metrics/resource` of a node's kubelet. */
-import { isConditionTrue } from "../../api/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
+import { isConditionTrue } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { kubeletOn } from "../handlers/pods/kubelet-target.ts";
 import type { ServerParts } from "../handlers/server-parts.ts";
 import { readText } from "../outbound/exchange.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { UsageReader } from "./usage-reader.ts";
 
 /** Kubelets that have used half a core at all times. Those whose names begin with `dead` never answer. */

@@ -2,7 +2,7 @@
  * What nodes and their pods use now. Kubelets are asked only when a client wants to know, and at most once in some
  * seconds, however many clients there are.
  */
-import { type Clock, type Logger, Semaphore, sleep } from "../../lib/base/index.ts";
+import { type Clock, type Logger, Semaphore, sleep } from "#lib/base/index.ts";
 import { type NodeUsage, parseSample, type Sample, usageBetween } from "./samples.ts";
 
 export interface UsageReaderOptions {

@@ -1,5 +1,5 @@
 /** The certificates of all nodes, as the nodes report them, and the authorities that are being replaced. */
-import { badRequest } from "../../api/index.ts";
+import { badRequest } from "#api/index.ts";
 import {
   type AuthorityName,
   certificatesKey,
@@ -10,8 +10,8 @@ import {
   readCertificates,
   readNodes,
   type ReplacementStep,
-} from "../../store/cluster/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+} from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { parseReport } from "./certificate-report.ts";
 import { type CertificateWarning, certificateWarnings } from "./certificate-warnings.ts";
 import { callingNode, type ClusterCall, findNodeRecord, readJson } from "../membership/cluster-call.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { KnownAuthority, NodeCertificate } from "../../store/cluster/index.ts";
+import type { KnownAuthority, NodeCertificate } from "#store/cluster/index.ts";
 import { parseReport } from "./certificate-report.ts";
 
 const authority: KnownAuthority = { name: "ca", fingerprint: "f", notAfterMs: 2, isSigning: true };

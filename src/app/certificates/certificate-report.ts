@@ -5,7 +5,7 @@ import {
   type KnownAuthority,
   type NodeCertificate,
   type NodeCertificates,
-} from "../../store/cluster/index.ts";
+} from "#store/cluster/index.ts";
 
 type Unknown<T> = { readonly [Key in keyof T]?: unknown };
 

@@ -1,5 +1,5 @@
 /** Asks a node of the cluster for certificates, also when its own are of an authority that this node does not know. */
-import { clusterPaths, type PublicAuthorities, type Renewal, type RenewalRequest } from "../../store/cluster/index.ts";
+import { clusterPaths, type PublicAuthorities, type Renewal, type RenewalRequest } from "#store/cluster/index.ts";
 import { followSuccessions } from "./successions.ts";
 
 export interface CertificateSource {

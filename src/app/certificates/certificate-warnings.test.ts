@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { NodeCertificate, NodeCertificates } from "../../store/cluster/index.ts";
+import type { NodeCertificate, NodeCertificates } from "#store/cluster/index.ts";
 import { certificateWarnings } from "./certificate-warnings.ts";
 
 const dayMs = 86_400_000;

@@ -1,6 +1,6 @@
 /** What an administrator must know about certificates: those that were not renewed in time, and failed renewals. Pure. */
-import { renewBeforeDays } from "../../lib/pki/index.ts";
-import type { NodeCertificates } from "../../store/cluster/index.ts";
+import { renewBeforeDays } from "#lib/pki/index.ts";
+import type { NodeCertificates } from "#store/cluster/index.ts";
 
 export interface CertificateWarning {
   readonly node: string;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { listenHttp, loadTlsContext } from "../../lib/http/index.ts";
-import { createChallengeCertificate } from "../../lib/pki/index.ts";
+import { listenHttp, loadTlsContext } from "#lib/http/index.ts";
+import { createChallengeCertificate } from "#lib/pki/index.ts";
 import { isAnswered } from "./challenge-check.ts";
 
 const hostname = "127.0.0.1";

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { connect as connectTcp } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { connect } from "node:tls";
-import type { ChallengeQuestion } from "../../control/controllers/index.ts";
-import { challengePath } from "../../lib/acme/index.ts";
+import type { ChallengeQuestion } from "#control/controllers/index.ts";
+import { challengePath } from "#lib/acme/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 export type IngressPorts = Pick<NodeConfig, "httpPort" | "httpsPort">;

@@ -1,9 +1,9 @@
 /** Signs certificates for hosts of Ingresses, or gets them from an ACME server. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import type { HostCertificateIssuer, IssuedCertificate } from "../../control/controllers/index.ts";
-import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "../../lib/acme/index.ts";
-import type { World } from "../../lib/base/index.ts";
-import { createAuthority, createSigningRequest, issueCertificate } from "../../lib/pki/index.ts";
+import type { HostCertificateIssuer, IssuedCertificate } from "#control/controllers/index.ts";
+import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "#lib/acme/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { createAuthority, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
 import { type IngressPorts, isAnswered } from "./challenge-check.ts";
 
 const authorityDays = 3_650;

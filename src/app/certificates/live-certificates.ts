@@ -1,6 +1,6 @@
 /** The certificates of a running server. They are replaced while it runs, so its parts follow them. */
-import type { Cancel } from "../../lib/base/index.ts";
-import type { ClusterPki } from "../../lib/pki/index.ts";
+import type { Cancel } from "#lib/base/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
 
 type Field = keyof ClusterPki;
 

@@ -1,6 +1,6 @@
 /** The parts of `ClusterPki` as its users want them. Getters return the present certificates at each use. */
-import type { FrontProxy, KubeletConnectorOptions, ServiceAccountKeys } from "../../apiserver/index.ts";
-import { type ClusterPki, frontProxyName, publicKeyOf } from "../../lib/pki/index.ts";
+import type { FrontProxy, KubeletConnectorOptions, ServiceAccountKeys } from "#apiserver/index.ts";
+import { type ClusterPki, frontProxyName, publicKeyOf } from "#lib/pki/index.ts";
 import type { NodeTls } from "../parts/images.ts";
 import type { LiveCertificates } from "./live-certificates.ts";
 

@@ -1,8 +1,8 @@
 /** What a node tells the cluster about its certificates. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describeAll, describeCertificate, fingerprintOf, splitPem } from "../../lib/pki/index.ts";
-import type { AuthorityName, KnownAuthority, NodeCertificate, NodeCertificates } from "../../store/cluster/index.ts";
+import { describeAll, describeCertificate, fingerprintOf, splitPem } from "#lib/pki/index.ts";
+import type { AuthorityName, KnownAuthority, NodeCertificate, NodeCertificates } from "#store/cluster/index.ts";
 import { purposes } from "./purposes.ts";
 
 const authorityFiles: readonly AuthorityName[] = ["ca", "kubelet-client-ca", "front-proxy-ca", "etcd-ca", "peer-ca"];

@@ -1,5 +1,5 @@
 /** The certificates of servers and workers, by file name without extension. */
-import type { AuthorityName } from "../../store/cluster/index.ts";
+import type { AuthorityName } from "#store/cluster/index.ts";
 
 interface Purpose {
   readonly authority: AuthorityName;

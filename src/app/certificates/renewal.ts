@@ -1,9 +1,9 @@
 /** Renews the certificates of a running server: each minute, when a node joins, and when an authority is replaced. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { restoreAuthorityFiles } from "../../lib/pki/index.ts";
-import { certificatesKey, encodeRecord, type NodeRecord, readNodes } from "../../store/cluster/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { restoreAuthorityFiles } from "#lib/pki/index.ts";
+import { certificatesKey, encodeRecord, type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { Addresses } from "../config/addresses.ts";
 import { loadPki } from "../config/server-certificates.ts";
 import type { StartContext } from "../node.ts";

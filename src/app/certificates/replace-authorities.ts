@@ -2,8 +2,8 @@
  * `agent certs rotate --authority`: writes new authorities into the store, with their keys encrypted for each server. A
  * leader task moves the replacement on, and every node follows.
  */
-import { badRequest } from "../../api/index.ts";
-import { authoritiesOf, createSuccessor, fingerprintOf, publicKeyOf, seal } from "../../lib/pki/index.ts";
+import { badRequest } from "#api/index.ts";
+import { authoritiesOf, createSuccessor, fingerprintOf, publicKeyOf, seal } from "#lib/pki/index.ts";
 import {
   authorities,
   authorityKey,
@@ -14,8 +14,8 @@ import {
   readAuthorities,
   readNodes,
   type Replacement,
-} from "../../store/cluster/index.ts";
-import type { Compare } from "../../store/mvcc/index.ts";
+} from "#store/cluster/index.ts";
+import type { Compare } from "#store/mvcc/index.ts";
 import { type ClusterCall, conflict, readJson } from "../membership/cluster-call.ts";
 import { listCertificates } from "./certificate-list.ts";
 import { signSuccession } from "./successions.ts";

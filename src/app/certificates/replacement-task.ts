@@ -1,5 +1,5 @@
 /** A leader task: takes the next step of each replacement when all nodes have followed the last one. */
-import { isFromFuture, repeat, type World } from "../../lib/base/index.ts";
+import { isFromFuture, repeat, type World } from "#lib/base/index.ts";
 import {
   authorityKey,
   type AuthorityRecord,
@@ -9,8 +9,8 @@ import {
   readAuthorities,
   readCertificates,
   readNodes,
-} from "../../store/cluster/index.ts";
-import { type LeaderKey, type Storage, txnAsLeader } from "../../store/mvcc/index.ts";
+} from "#store/cluster/index.ts";
+import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
 export interface ReplacementTaskOptions {
   readonly world: Pick<World, "clock" | "log">;

@@ -1,16 +1,16 @@
 /** Keeps the authorities of a server like those of its cluster, while they are replaced and after the server was off. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { joinHostPort, type World } from "../../lib/base/index.ts";
-import { keyProof, replaceAuthorityFiles, unseal, writeAuthorityFiles } from "../../lib/pki/index.ts";
+import { joinHostPort, type World } from "#lib/base/index.ts";
+import { keyProof, replaceAuthorityFiles, unseal, writeAuthorityFiles } from "#lib/pki/index.ts";
 import {
   type AuthorityRecord,
   readAuthorities,
   readNodes,
   type RenewalRequest,
   renewalText,
-} from "../../store/cluster/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+} from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { CertificateSource } from "./certificate-source.ts";
 import { describeNode } from "./node-certificates.ts";
 

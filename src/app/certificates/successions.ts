@@ -2,9 +2,9 @@
  * Finds the present authorities of a cluster from one that was replaced. Each authority signs its successor, so a node that
  * was off during the replacement, and the owner of an older join token, need no other proof.
  */
-import { fingerprintOf, keyProof, splitPem } from "../../lib/pki/index.ts";
+import { fingerprintOf, keyProof, splitPem } from "#lib/pki/index.ts";
 import { X509Certificate } from "node:crypto";
-import { type Succession, successionText } from "../../store/cluster/index.ts";
+import { type Succession, successionText } from "#store/cluster/index.ts";
 
 export function signSuccession(
   before: { readonly certificate: string; readonly key: string },

@@ -1,7 +1,7 @@
 /** A leader task: writes Events about certificates that are not renewed. */
-import { type Client, createEventRecorder } from "../../api/client/index.ts";
-import { repeat, type World } from "../../lib/base/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { type Client, createEventRecorder } from "#api/client/index.ts";
+import { repeat, type World } from "#lib/base/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { readCertificateList } from "./certificate-list.ts";
 
 export interface WarningEventsOptions {

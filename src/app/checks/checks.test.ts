@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 import { resolveConfig } from "../config/config.ts";
 import { judgeDisk } from "./disk.ts";
 import { checkMachine } from "./index.ts";

@@ -2,7 +2,7 @@
 import { existsSync, statfsSync, type StatsFs } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { errorMessage } from "../../lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { failed, ok, type Verdict, warning } from "./finding.ts";
 
 const nearest = (path: string): string => (existsSync(path) ? path : nearest(dirname(path)));

@@ -1,5 +1,5 @@
 /** The result of one check of `agent check`. */
-import { errorMessage } from "../../lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 
 export interface Finding {
   /** A stable name, such as `disk`. */

@@ -1,6 +1,6 @@
 /** `agent check` on one machine: for the command itself, and for the kubelet, which answers it for its node. */
 import { request } from "node:https";
-import type { Node } from "../../api/types/core.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";

@@ -1,7 +1,7 @@
 /** Checks of the way from this node to the others. */
-import type { Node } from "../../api/types/core.v1.ts";
-import { addressAt, cidrOf, familyOf, joinHostPort } from "../../lib/base/index.ts";
-import { RouteSocket } from "../../lib/netlink/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { addressAt, cidrOf, familyOf, joinHostPort } from "#lib/base/index.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { tryConnect } from "../parts/try-connect.ts";
 import { type Check, failed, ok, orElse, type Verdict } from "./finding.ts";

@@ -1,6 +1,6 @@
 /** Probes of the network. They need nothing on the other machine but its kernel. */
 import { createSocket } from "node:dgram";
-import { familyOf } from "../../lib/base/index.ts";
+import { familyOf } from "#lib/base/index.ts";
 
 export const answerWithinMs = 2500;
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 import { readAccessConfig } from "./access-config.ts";
 import { resolveConfig } from "./config.ts";
 import type { NodeSettings } from "./node-config.ts";

@@ -8,8 +8,8 @@ import {
   authorizationConfiguration,
   type JwtIssuer,
   jwtAlgorithms,
-} from "../../apiserver/index.ts";
-import { formatFieldError } from "../../api/index.ts";
+} from "#apiserver/index.ts";
+import { formatFieldError } from "#api/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { readConfigurationFile } from "./configuration-file.ts";
 import type { FlagValues } from "./flags.ts";

@@ -9,7 +9,7 @@ import {
   type IpFamily,
   isLoopbackIp,
   joinHostPort,
-} from "../../lib/base/index.ts";
+} from "#lib/base/index.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
 

@@ -1,7 +1,7 @@
 /** AdmissionConfiguration (apiserver.config.k8s.io/v1), the file of `--admission-control-config-file`. */
 import { dirname, resolve } from "node:path";
-import { configurationKind } from "../../api/crd/index.ts";
-import { duplicate } from "../../api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
+import { duplicate } from "#api/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { readYamlMap } from "./config-file.ts";
 import { readConfigurationFile } from "./configuration-file.ts";

@@ -1,6 +1,6 @@
 /** Reads the YAML file of `--config`. */
 import { readFileSync } from "node:fs";
-import { parseYamlDocuments } from "../../api/index.ts";
+import { parseYamlDocuments } from "#api/index.ts";
 import { nodeFlags, settingKey } from "./flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import type { NodeSettings } from "./node-config.ts";

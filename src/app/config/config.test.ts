@@ -6,7 +6,7 @@ import type { NodeSettings } from "./node-config.ts";
 import { readConfigFile } from "./config-file.ts";
 import { bindAddress, chooseAddresses } from "./addresses.ts";
 import { ConfigError } from "./config-error.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const folder = testFolder();
 

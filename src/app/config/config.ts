@@ -1,11 +1,11 @@
 /** Makes the configuration of a node from its flags and its `--config` file, and checks it. */
-import { familyOf } from "../../lib/base/index.ts";
+import { familyOf } from "#lib/base/index.ts";
 import {
   parseSchedulerConfiguration,
   type SchedulerConfiguration,
   SchedulerConfigurationError,
-} from "../../control/scheduler/index.ts";
-import { auditPolicyKind } from "../../apiserver/index.ts";
+} from "#control/scheduler/index.ts";
+import { auditPolicyKind } from "#apiserver/index.ts";
 import { readAccessConfig } from "./access-config.ts";
 import { readAdmissionConfig } from "./admission-config.ts";
 import { ConfigError } from "./config-error.ts";

@@ -1,5 +1,5 @@
 /** Files with kinds of configuration, such as the audit policy. */
-import { ConfigurationFileError } from "../../api/crd/index.ts";
+import { ConfigurationFileError } from "#api/crd/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { file } from "./read-flag.ts";
 

@@ -5,7 +5,7 @@
  */
 import { hostname } from "node:os";
 import { resolve } from "node:path";
-import { addressAt, cidrsOf, familyOf, isLoopbackIp } from "../../lib/base/index.ts";
+import { addressAt, cidrsOf, familyOf, isLoopbackIp } from "#lib/base/index.ts";
 import { accessFlags } from "./access-flags.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";

@@ -1,10 +1,10 @@
 import { createPrivateKey } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { dumpYaml } from "../../api/index.ts";
+import { dumpYaml } from "#api/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { writePrivate } from "./node-file.ts";
-import type { KeyPair } from "../../lib/pki/index.ts";
+import type { KeyPair } from "#lib/pki/index.ts";
 
 export interface KubeconfigOptions {
   readonly server: string;

@@ -1,5 +1,5 @@
 /** What the kubelet does when the node runs out of something, and how large logs may grow: from the flags. */
-import { parseQuantity, quantityValue, tryParseQuantity } from "../../api/index.ts";
+import { parseQuantity, quantityValue, tryParseQuantity } from "#api/index.ts";
 import {
   defaultHardThresholds,
   type EvictionPolicy,
@@ -9,8 +9,8 @@ import {
   parseThresholds,
   ThresholdError,
   thresholdsOf,
-} from "../../node/kubelet/eviction/index.ts";
-import type { ShutdownPeriod } from "../../node/kubelet/index.ts";
+} from "#node/kubelet/eviction/index.ts";
+import type { ShutdownPeriod } from "#node/kubelet/index.ts";
 import { ConfigError } from "./config-error.ts";
 import type { FlagValues } from "./flags.ts";
 import { shutdownPeriods } from "./pod-flags.ts";

@@ -1,8 +1,8 @@
 /** `node.json`: settings of a node that cannot change after the first start, and what `agent reset` needs to know. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { refuseNewerFormat } from "../../lib/base/index.ts";
-import type { ClusterSettings, ServerAddress } from "../../store/cluster/index.ts";
+import { refuseNewerFormat } from "#lib/base/index.ts";
+import type { ClusterSettings, ServerAddress } from "#store/cluster/index.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
 

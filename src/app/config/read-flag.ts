@@ -4,16 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import type { Taint } from "../../api/types/core.v1.ts";
-import {
-  canonicalIp,
-  type Cidr,
-  familyOf,
-  isIp,
-  parseCidr,
-  parseDuration,
-  splitHostPort,
-} from "../../lib/base/index.ts";
+import type { Taint } from "#api/types/core.v1.ts";
+import { canonicalIp, type Cidr, familyOf, isIp, parseCidr, parseDuration, splitHostPort } from "#lib/base/index.ts";
 import { ConfigError } from "./config-error.ts";
 
 type Read<T> = (text: string, flag: string) => T;

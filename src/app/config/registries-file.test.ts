@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../test/support/test-folder.ts";
-import { parseReference } from "../../node/runtime/images/reference.ts";
-import { endpointsOf } from "../../node/runtime/images/registries.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { parseReference } from "#node/runtime/images/reference.ts";
+import { endpointsOf } from "#node/runtime/images/registries.ts";
 import { readRegistries } from "./registries-file.ts";
 
 const registriesFile = join(testFolder(), "registries.yaml");

@@ -2,14 +2,14 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { createSecureContext } from "node:tls";
-import { configurationKind, ConfigurationFileError } from "../../api/crd/index.ts";
+import { configurationKind, ConfigurationFileError } from "#api/crd/index.ts";
 import {
   type Credentials,
   type HostTls,
   type Mirror,
   parseEndpoint,
   type Registries,
-} from "../../node/runtime/images/index.ts";
+} from "#node/runtime/images/index.ts";
 import { ConfigError } from "./config-error.ts";
 import { readYamlMap } from "./config-file.ts";
 import type { FlagValues } from "./flags.ts";

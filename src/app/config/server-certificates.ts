@@ -1,8 +1,8 @@
 /** The certificates of a server, with all names and addresses under which clients reach it. */
-import { addressAt, cidrsOf } from "../../lib/base/index.ts";
-import { type ClusterPki, loadOrCreateClusterPki } from "../../lib/pki/index.ts";
-import type { NodeRecord } from "../../store/cluster/index.ts";
-import { peerCertificate } from "../../store/member/index.ts";
+import { addressAt, cidrsOf } from "#lib/base/index.ts";
+import { type ClusterPki, loadOrCreateClusterPki } from "#lib/pki/index.ts";
+import type { NodeRecord } from "#store/cluster/index.ts";
+import { peerCertificate } from "#store/member/index.ts";
 import type { StartContext } from "../node.ts";
 import { type Addresses, clusterFamilies, localAddress } from "./addresses.ts";
 

@@ -2,12 +2,12 @@
  * What the control socket offers: requests that only the administrator of this machine may make, and that have no place
  * in the Kubernetes API, such as loading an image from a file. The types of the client follow from this list.
  */
-import type { Encryption, EncryptionStatus } from "../../apiserver/encryption/index.ts";
-import type { ImportOptions } from "../../node/runtime/images/index.ts";
+import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
+import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { ImageCommands } from "../parts/images.ts";
 import { readKeys } from "../parts/encryption.ts";
-import type { Member } from "../../store/member/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { LeaveAnswer, LeaveRequest } from "../membership/leave.ts";
 import { type MemberInfo, readMemberInfos } from "../membership/member-info.ts";
 import type { Backups } from "../parts/backups.ts";

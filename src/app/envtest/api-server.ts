@@ -1,11 +1,11 @@
 /** An API server with its store in memory, and with the certificates and keys that envtest has made. */
 import { join } from "node:path";
-import { resources } from "../../api/index.ts";
-import { createApiServer, createKubeletConnector, listen } from "../../apiserver/index.ts";
-import { alwaysOnControllers, controllerPermissions, startControllers } from "../../control/controllers/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { publicKeyOf } from "../../lib/pki/index.ts";
-import { createMemoryStorage } from "../../store/mvcc/index.ts";
+import { resources } from "#api/index.ts";
+import { createApiServer, createKubeletConnector, listen } from "#apiserver/index.ts";
+import { alwaysOnControllers, controllerPermissions, startControllers } from "#control/controllers/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { publicKeyOf } from "#lib/pki/index.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { accessFlags } from "../config/access-flags.ts";
 import { auditFlags } from "../config/audit-flags.ts";
 import { ConfigError } from "../config/config-error.ts";

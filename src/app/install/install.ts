@@ -1,7 +1,7 @@
 /** `agent install`: makes this program a node that starts at boot. A second run changes only what differs. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { dumpYaml } from "../../api/index.ts";
+import { dumpYaml } from "#api/index.ts";
 import { readConfigFile } from "../config/config-file.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";

@@ -2,9 +2,9 @@
  * The paths below `/kubun/v1/` of the API server: joining and leaving, join tokens, members, upgrades. The authorizer decides who
  * may call what.
  */
-import { unknownPath } from "../../api/index.ts";
-import type { ExtensionRequest } from "../../apiserver/index.ts";
-import { clusterPaths } from "../../store/cluster/index.ts";
+import { unknownPath } from "#api/index.ts";
+import type { ExtensionRequest } from "#apiserver/index.ts";
+import { clusterPaths } from "#store/cluster/index.ts";
 import { listCertificates, reportCertificates } from "../certificates/certificate-list.ts";
 import { hurryReplacements, replaceAuthorities } from "../certificates/replace-authorities.ts";
 import { createRouter, type RouteHandler } from "../router.ts";

@@ -1,10 +1,10 @@
 /** What the handlers of the cluster API share. */
-import { ApiError, badRequest } from "../../api/index.ts";
-import type { Client } from "../../api/client/index.ts";
-import type { ExtensionRequest } from "../../apiserver/index.ts";
-import { formats, type IpFamily, type World } from "../../lib/base/index.ts";
-import type { ClusterPki } from "../../lib/pki/index.ts";
-import { PackedFormat } from "../../lib/pack/index.ts";
+import { ApiError, badRequest } from "#api/index.ts";
+import type { Client } from "#api/client/index.ts";
+import type { ExtensionRequest } from "#apiserver/index.ts";
+import { formats, type IpFamily, type World } from "#lib/base/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
+import { PackedFormat } from "#lib/pack/index.ts";
 import {
   type JoinAnswer,
   type JoinService,
@@ -13,9 +13,9 @@ import {
   readNode,
   type Renewal,
   type WorkerKeys,
-} from "../../store/cluster/index.ts";
-import type { Member } from "../../store/member/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+} from "#store/cluster/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 
 export interface ClusterContext {
   readonly world: World;

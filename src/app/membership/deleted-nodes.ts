@@ -1,8 +1,8 @@
 /** `kubectl delete node` removes a worker from the cluster. A leader task. */
-import { type Client, createInformerSet, resourceReferences } from "../../api/client/index.ts";
-import type { World } from "../../lib/base/index.ts";
-import { encodeRecord, nodeKey, readNode } from "../../store/cluster/index.ts";
-import { type LeaderKey, type Storage, txnAsLeader } from "../../store/mvcc/index.ts";
+import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { encodeRecord, nodeKey, readNode } from "#store/cluster/index.ts";
+import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
 export interface DeletedNodesOptions {
   readonly world: World;

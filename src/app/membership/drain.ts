@@ -1,8 +1,8 @@
 /** Evicts the pods of a node that leaves, as disruption budgets allow. New pods are not scheduled on it. */
-import { isReason } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import { sleep, type World } from "../../lib/base/index.ts";
-import { type Client, resourceReferences } from "../../api/client/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
 
 export interface DrainOptions {
   readonly world: Pick<World, "clock">;

@@ -1,6 +1,6 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the settings of the cluster. */
-import { joinHostPort } from "../../lib/base/index.ts";
-import { fingerprintOf, splitPem } from "../../lib/pki/index.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
 import {
   clusterPaths,
   type JoinAnswer,
@@ -9,7 +9,7 @@ import {
   parseToken,
   type PublicAuthorities,
   type WorkerKeys,
-} from "../../store/cluster/index.ts";
+} from "#store/cluster/index.ts";
 import { followSuccessions } from "../certificates/successions.ts";
 import { joinAnswerFormat } from "./cluster-call.ts";
 import { nodeAddress } from "../config/addresses.ts";

@@ -4,9 +4,9 @@
  */
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { authorityFiles, type ClusterPki, signCertificate } from "../../lib/pki/index.ts";
-import { workerGroup } from "../../apiserver/index.ts";
-import { type JoinAnswer, type NodeRecord, type WorkerKeys } from "../../store/cluster/index.ts";
+import { authorityFiles, type ClusterPki, signCertificate } from "#lib/pki/index.ts";
+import { workerGroup } from "#apiserver/index.ts";
+import { type JoinAnswer, type NodeRecord, type WorkerKeys } from "#store/cluster/index.ts";
 import type { DataPaths } from "../config/paths.ts";
 import type { ServingNames } from "./kubelet-names.ts";
 

@@ -1,7 +1,7 @@
 /** Joining: the certificate of the CA, the join request, and the files of a worker that becomes a server. */
-import { type ApiError, badRequest, tooManyRequests, unauthorized } from "../../api/index.ts";
-import { type Authority, authorityFiles, fingerprintOf, isPublicKey, keyProof, seal } from "../../lib/pki/index.ts";
-import { workerGroup } from "../../apiserver/index.ts";
+import { type ApiError, badRequest, tooManyRequests, unauthorized } from "#api/index.ts";
+import { type Authority, authorityFiles, fingerprintOf, isPublicKey, keyProof, seal } from "#lib/pki/index.ts";
+import { workerGroup } from "#apiserver/index.ts";
 import {
   JoinRefusal,
   type JoinRequest,
@@ -12,7 +12,7 @@ import {
   type Renewal,
   renewalText,
   workerCertificates,
-} from "../../store/cluster/index.ts";
+} from "#store/cluster/index.ts";
 import {
   callingNode,
   type ClusterCall,

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { cidrsOf } from "../../lib/base/index.ts";
-import type { NodeRecord } from "../../store/cluster/index.ts";
-import { createAuthority, issueCertificate } from "../../lib/pki/index.ts";
+import { cidrsOf } from "#lib/base/index.ts";
+import type { NodeRecord } from "#store/cluster/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { isNameOfApi, refuseNamesOfApi, servingNames } from "./kubelet-names.ts";
 
 const serviceCidrs = cidrsOf("10.43.0.0/16,fd00:43::/112");

@@ -4,8 +4,8 @@
  * reach an API server.
  */
 import { X509Certificate } from "node:crypto";
-import { canonicalIp, type Cidr, cidrHas, isIp, withoutMapping } from "../../lib/base/index.ts";
-import type { NodeRecord } from "../../store/cluster/index.ts";
+import { canonicalIp, type Cidr, cidrHas, isIp, withoutMapping } from "#lib/base/index.ts";
+import type { NodeRecord } from "#store/cluster/index.ts";
 
 /** A node cannot have such a name. */
 export const isNameOfApi = (name: string): boolean =>

@@ -1,10 +1,10 @@
 /**
  * `agent leave`: moves the pods of this node to other nodes, then takes the node out of Raft and out of the cluster.
  */
-import type { Client } from "../../api/client/index.ts";
-import { sleep, type World } from "../../lib/base/index.ts";
-import { clusterPaths } from "../../store/cluster/index.ts";
-import type { Member } from "../../store/member/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import { clusterPaths } from "#store/cluster/index.ts";
+import type { Member } from "#store/member/index.ts";
 import type { RunningParts } from "../running-parts.ts";
 
 export interface LeaveRequest {

@@ -1,8 +1,8 @@
 /** The nodes of the cluster: who they are, what part they have in Raft, and how one leaves. */
-import { badRequest, isReason } from "../../api/index.ts";
-import { resourceReferences } from "../../api/client/index.ts";
-import { kubeletKeysClaim } from "../../apiserver/index.ts";
-import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "../../store/cluster/index.ts";
+import { badRequest, isReason } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { kubeletKeysClaim } from "#apiserver/index.ts";
+import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "#store/cluster/index.ts";
 import { isUnderWay, readUpgrade } from "../upgrade/records.ts";
 import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
 import { deletePodsOf, drain } from "./drain.ts";

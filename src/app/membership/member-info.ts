@@ -1,6 +1,6 @@
-import { type NodeRecord, readNodes } from "../../store/cluster/index.ts";
-import type { Member } from "../../store/member/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 
 /** A node as `agent member list` and `agent status` show it. */
 export interface MemberInfo {

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import { workerGroup } from "../../apiserver/index.ts";
-import { type NodeRecord, putNode } from "../../store/cluster/index.ts";
-import { createMemoryStorage } from "../../store/mvcc/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { workerGroup } from "#apiserver/index.ts";
+import { type NodeRecord, putNode } from "#store/cluster/index.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { isAccepted } from "./revocation.ts";
 
 const keys = { kubelet: "kubelet-key", "kubelet-server": "server-key", proxy: "proxy-key", dns: "dns-key" };

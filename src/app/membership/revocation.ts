@@ -1,7 +1,7 @@
 /** Which client certificates of nodes are accepted. */
-import { type CertificateUser, workerOf } from "../../apiserver/index.ts";
-import { readNode } from "../../store/cluster/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { type CertificateUser, workerOf } from "#apiserver/index.ts";
+import { readNode } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 
 /**
  * A certificate of a worker is accepted as long as the record of the node has its key. So it ends at once when the node

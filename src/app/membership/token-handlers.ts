@@ -1,6 +1,6 @@
 /** Join tokens. */
-import { badRequest } from "../../api/index.ts";
-import { fingerprintOf } from "../../lib/pki/index.ts";
+import { badRequest } from "#api/index.ts";
+import { fingerprintOf } from "#lib/pki/index.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -10,7 +10,7 @@ import {
   tokenPrefix,
   type TokenRecord,
   type TokenRole,
-} from "../../store/cluster/index.ts";
+} from "#store/cluster/index.ts";
 import { type ClusterCall, deleteKey, notFound, readJson } from "./cluster-call.ts";
 
 export interface TokenInfo {

@@ -1,8 +1,8 @@
 /** Keys and certificates of a worker. The keys never leave its machine; servers sign certificates for them. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Client } from "../../api/client/index.ts";
-import { type Cancel, repeat, type World } from "../../lib/base/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import {
   createKey,
   describeCertificate,
@@ -13,14 +13,14 @@ import {
   publicKeyOf,
   renewBeforeDays,
   splitPem,
-} from "../../lib/pki/index.ts";
+} from "#lib/pki/index.ts";
 import {
   clusterPaths,
   type PublicAuthorities,
   renewalText,
   workerCertificates,
   type WorkerKeys,
-} from "../../store/cluster/index.ts";
+} from "#store/cluster/index.ts";
 import type { CertificateSource } from "../certificates/certificate-source.ts";
 import { describeNode } from "../certificates/node-certificates.ts";
 import { writePrivate } from "../config/node-file.ts";

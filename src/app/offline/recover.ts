@@ -4,9 +4,9 @@
  */
 import { existsSync, renameSync } from "node:fs";
 import { resolve } from "node:path";
-import { contentsForNewCluster } from "../../store/backup/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { createFileDisk, readMember, restoreMember } from "../../store/member/index.ts";
+import { contentsForNewCluster } from "#store/backup/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createFileDisk, readMember, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { readNodeFile, writeNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";

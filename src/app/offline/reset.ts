@@ -1,13 +1,13 @@
 /** `agent reset`: removes what a stopped node made on its machine: containers, mounts, devices, rules, and its data. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { removeLocalMachines } from "../../control/autoscaler/edge/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { removeTree, unmountTree } from "../../lib/linux/edge/index.ts";
-import { destroyDns } from "../../node/dns/edge/index.ts";
-import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "../../node/kubelet/edge/index.ts";
-import { NftPolicyTable } from "../../node/policy/edge/index.ts";
-import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "../../node/proxy/edge/index.ts";
+import { removeLocalMachines } from "#control/autoscaler/providers/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { removeTree, unmountTree } from "#lib/linux/io.ts";
+import { destroyDns } from "#node/dns/index.ts";
+import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "#node/kubelet/io.ts";
+import { NftPolicyTable } from "#node/policy/io.ts";
+import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
 import { clusterFamilies } from "../config/addresses.ts";
 import { resolveConfig } from "../config/config.ts";
 import type { RuntimeName } from "../config/node-config.ts";
@@ -124,13 +124,13 @@ async function removeDataplane(paths: DataPaths, node: NodeFile): Promise<void> 
 
 async function destroyContainers(runtime: RuntimeName, paths: DataPaths): Promise<void> {
   if (runtime === "embedded") {
-    const { destroyEmbeddedRuntime } = await import("../../node/runtime/edge/index.ts");
+    const { destroyEmbeddedRuntime } = await import("#node/runtime/io.ts");
     await destroyEmbeddedRuntime(paths.runtime);
   } else if (runtime === "cri") {
-    const { destroyCriRuntime } = await import("../../node/runtime/edge/index.ts");
+    const { destroyCriRuntime } = await import("#node/runtime/io.ts");
     await destroyCriRuntime(createSystemWorld({ level: "error" }), paths.runtime);
   } else if (runtime === "docker") {
-    const { destroyDockerRuntime } = await import("../../node/runtime/edge/index.ts");
+    const { destroyDockerRuntime } = await import("#node/runtime/io.ts");
     await destroyDockerRuntime(paths.runtime);
   }
 }

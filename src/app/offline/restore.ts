@@ -2,9 +2,9 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { type Backup, contentsForNewCluster } from "../../store/backup/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { createFileDisk, type Identity, restoreMember } from "../../store/member/index.ts";
+import { type Backup, contentsForNewCluster } from "#store/backup/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createFileDisk, type Identity, restoreMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { type NodeFile, parseNodeFile, readMachineId, writeNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { issueCertificate } from "../../lib/pki/index.ts";
+import { issueCertificate } from "#lib/pki/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { formatKubeconfig } from "../config/kubeconfig.ts";
 import { readNodeFile } from "../config/node-file.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../test/support/test-folder.ts";
-import type { AccessSettings } from "../../apiserver/index.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import type { AccessSettings } from "#apiserver/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { resolveConfig } from "../config/config.ts";
 import { followAccess, loadAccess } from "./access.ts";
 

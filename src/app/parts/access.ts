@@ -1,7 +1,7 @@
 /** Authentication and authorization of a server: read at the start, and again when their files change. */
-import { loadKubeconfig } from "../../api/client/edge.ts";
-import type { AccessSettings, ApiServer } from "../../apiserver/index.ts";
-import { type Cancel, parseDuration, repeat, type World } from "../../lib/base/index.ts";
+import { loadKubeconfig } from "#api/client/io.ts";
+import type { AccessSettings, ApiServer } from "#apiserver/index.ts";
+import { type Cancel, parseDuration, repeat, type World } from "#lib/base/index.ts";
 import { readAccessConfig } from "../config/access-config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { NodeConfig } from "../config/node-config.ts";

@@ -1,7 +1,7 @@
 /** The admission plugins of a server, from its flags. */
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import type { ApiServerOptions } from "../../apiserver/index.ts";
+import type { ApiServerOptions } from "#apiserver/index.ts";
 import { readAdmissionConfig } from "../config/admission-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { reviewServer } from "./access.ts";

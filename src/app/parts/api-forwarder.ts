@@ -3,8 +3,8 @@
  * server. Connections to a server that stops answering are closed; otherwise the client would wait for a long time.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { Cancel, World } from "../../lib/base/index.ts";
-import type { ServerAddress } from "../../store/cluster/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
 
 export interface ApiForwarderOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;

@@ -1,7 +1,7 @@
 /** The audit log of a server, from its flags. */
-import { loadKubeconfig } from "../../api/client/edge.ts";
-import { type AuditSettings, openAuditLog } from "../../apiserver/index.ts";
-import { controllerPermissions } from "../../control/controllers/index.ts";
+import { loadKubeconfig } from "#api/client/io.ts";
+import { type AuditSettings, openAuditLog } from "#apiserver/index.ts";
+import { controllerPermissions } from "#control/controllers/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { controllerUser } from "../identities.ts";

@@ -9,10 +9,10 @@ import {
   startSchedule,
   type Schedule,
   writeFileDurably,
-} from "../../store/backup/index.ts";
-import type { World } from "../../lib/base/index.ts";
-import { formatTime } from "../../api/index.ts";
-import { createSha256 } from "../../store/etcd/index.ts";
+} from "#store/backup/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { formatTime } from "#api/index.ts";
+import { createSha256 } from "#store/etcd/index.ts";
 import { nextTimeOrNone } from "../config/read-flag.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { NodeStore } from "./store.ts";

@@ -1,6 +1,6 @@
 /** The health of scheduler and controllers, for ComponentStatuses. Both run on the leader of the servers. */
-import { leaderKeyName } from "../../store/cluster/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { leaderKeyName } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { NodeConfig, Part } from "../config/node-config.ts";
 
 export function leaderComponents({ disabled }: NodeConfig, storage: Storage) {

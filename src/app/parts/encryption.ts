@@ -1,9 +1,9 @@
 /** The encryption of the store, with its keys on the disk of this server. See src/apiserver/encryption. */
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { resources } from "../../api/index.ts";
-import { Encryption, EncryptionConfigurationError, type KeyFile } from "../../apiserver/encryption/index.ts";
-import { readNodes } from "../../store/cluster/index.ts";
+import { resources } from "#api/index.ts";
+import { Encryption, EncryptionConfigurationError, type KeyFile } from "#apiserver/encryption/index.ts";
+import { readNodes } from "#store/cluster/index.ts";
 import type { LiveCertificates } from "../certificates/live-certificates.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";

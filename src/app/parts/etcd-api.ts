@@ -1,9 +1,9 @@
 /** Offers the store of this server to etcd's tools, such as `etcdctl`. */
-import { joinHostPort, type World } from "../../lib/base/index.ts";
-import { serveEtcd, type EtcdMember, type EtcdServer, type EtcdStatus } from "../../store/etcd/index.ts";
-import type { NodeRecord } from "../../store/cluster/index.ts";
-import type { Member } from "../../store/member/index.ts";
-import type { ClusterPki } from "../../lib/pki/index.ts";
+import { joinHostPort, type World } from "#lib/base/index.ts";
+import { serveEtcd, type EtcdMember, type EtcdServer, type EtcdStatus } from "#store/etcd/index.ts";
+import type { NodeRecord } from "#store/cluster/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
 
 export interface EtcdListen {
   readonly address: string;

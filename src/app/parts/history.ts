@@ -1,8 +1,8 @@
 /** The recorder of earlier versions of objects. See src/store/history. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { HistoryRecorder, openArchive } from "../../store/history/index.ts";
-import type { Past, Storage } from "../../store/mvcc/index.ts";
+import { HistoryRecorder, openArchive } from "#store/history/index.ts";
+import type { Past, Storage } from "#store/mvcc/index.ts";
 import type { StartContext } from "../node.ts";
 
 /** Neither the start of the server nor a write waits for the recorder. Undefined with `--history-age 0`. */

@@ -1,13 +1,13 @@
 /** The images of the embedded runtime: shared with the other nodes, and managed by `agent image`. */
-import type { Informer } from "../../api/client/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import type { KeyPair } from "../../lib/pki/index.ts";
-import { connectToPeer } from "../../node/images/edge.ts";
-import { ClusterImages } from "../../node/images/index.ts";
-import type { KubeletTls } from "../../node/kubelet/edge/index.ts";
-import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
-import type { ImportOptions } from "../../node/runtime/images/index.ts";
+import type { Informer } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import type { KeyPair } from "#lib/pki/index.ts";
+import { connectToPeer } from "#node/images/io.ts";
+import { ClusterImages } from "#node/images/index.ts";
+import type { KubeletTls } from "#node/kubelet/io.ts";
+import type { EmbeddedImages } from "#node/runtime/io.ts";
+import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type ApiAccess, connectToApi } from "../processes/api-access.ts";
 import type { NodeRuntime } from "./runtime.ts";

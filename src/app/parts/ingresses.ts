@@ -1,8 +1,8 @@
 /** Starts the process of the HTTP proxy when the cluster has an Ingress or a Gateway for it. Other clusters save its memory. */
-import { gatewayResources } from "../../api/index.ts";
-import { type Client, createInformerSet, resourceReferences } from "../../api/client/index.ts";
-import { isServedGateway, servedIngresses } from "../../api/routing/index.ts";
-import { sleep } from "../../lib/base/index.ts";
+import { gatewayResources } from "#api/index.ts";
+import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { isServedGateway, servedIngresses } from "#api/routing/index.ts";
+import { sleep } from "#lib/base/index.ts";
 import type { StartContext } from "../node.ts";
 import type { IngressMethods, IngressSetup } from "../processes/ingress-part.ts";
 import { PartProcess } from "../processes/part-process.ts";

@@ -1,7 +1,7 @@
 /** Reports as an Event of the Node that the disk of this server has lost what it had confirmed. */
-import { type Client, createEventRecorder, resourceReferences } from "../../api/client/index.ts";
-import { repeat, type World } from "../../lib/base/index.ts";
-import type { Member } from "../../store/member/index.ts";
+import { type Client, createEventRecorder, resourceReferences } from "#api/client/index.ts";
+import { repeat, type World } from "#lib/base/index.ts";
+import type { Member } from "#store/member/index.ts";
 
 const lookEveryMs = 5_000;
 

@@ -6,9 +6,9 @@ import {
   lagBoundsSeconds,
   parseBootTimeMs,
   parseProcessUsage,
-} from "../../lib/base/index.ts";
-import type { NodeCertificates } from "../../store/cluster/index.ts";
-import type { Member } from "../../store/member/index.ts";
+} from "#lib/base/index.ts";
+import type { NodeCertificates } from "#store/cluster/index.ts";
+import type { Member } from "#store/member/index.ts";
 import { earliestEnd } from "../certificates/certificate-warnings.ts";
 
 /** Metrics that etcd has, too, have the same names. */

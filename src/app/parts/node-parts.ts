@@ -2,10 +2,10 @@
  * The parts that servers and workers have: kubelet, Service proxy and DNS. All are clients of the API, and run in
  * processes of their own.
  */
-import { isReason } from "../../api/index.ts";
-import { type Client, resourceReferences } from "../../api/client/index.ts";
-import type { Node, Taint } from "../../api/types/core.v1.ts";
-import { followClockSteps, sleep, type World } from "../../lib/base/index.ts";
+import { isReason } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Node, Taint } from "#api/types/core.v1.ts";
+import { followClockSteps, sleep, type World } from "#lib/base/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { PartStatus } from "../control/methods.ts";
 import type { StartContext } from "../node.ts";

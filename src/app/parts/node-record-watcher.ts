@@ -1,7 +1,7 @@
 /** Follows the records of nodes and authorities, and passes all nodes on when one of these records has changed. */
-import type { Cancel, World } from "../../lib/base/index.ts";
-import { authorityPrefix, nodePrefix, nodePrefixEnd, type NodeRecord, readNodes } from "../../store/cluster/index.ts";
-import type { Storage, WatchHandle } from "../../store/mvcc/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { authorityPrefix, nodePrefix, nodePrefixEnd, type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
 
 export interface NodeRecordWatcherOptions {
   readonly world: Pick<World, "clock" | "log">;

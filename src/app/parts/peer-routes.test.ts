@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import type { Node } from "../../api/types/core.v1.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import type { InformerChange } from "../../api/client/index.ts";
-import type { PeerNode } from "../../node/network/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import type { InformerChange } from "#api/client/index.ts";
+import type { PeerNode } from "#node/network/index.ts";
 import { PeerRoutes, peersOf } from "./peer-routes.ts";
 
 const node = (name: string, podCIDR?: string, address?: string): Node => ({

@@ -1,10 +1,10 @@
 /** Keeps routes to the pods of other nodes, from the addresses in their Node objects. */
-import { nodeAddressOf } from "../../api/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
-import { type Cancel, cidrHas, cidrOf, familyOf, ipFamilies, isLoopbackIp, type World } from "../../lib/base/index.ts";
-import type { Informer } from "../../api/client/index.ts";
-import type { NodePodNetwork } from "../../node/network/edge/index.ts";
-import type { PeerNode } from "../../node/network/index.ts";
+import { nodeAddressOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { type Cancel, cidrHas, cidrOf, familyOf, ipFamilies, isLoopbackIp, type World } from "#lib/base/index.ts";
+import type { Informer } from "#api/client/index.ts";
+import type { NodePodNetwork } from "#node/network/io.ts";
+import type { PeerNode } from "#node/network/index.ts";
 
 export interface PeerRoutesOptions {
   readonly world: Pick<World, "clock" | "log">;

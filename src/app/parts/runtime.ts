@@ -1,9 +1,9 @@
 /** The container runtime of a node and, where the runtime needs one, the pod network. */
-import { cidrsOf, formatCidr, type World } from "../../lib/base/index.ts";
-import { nodePrefixLength } from "../../api/index.ts";
-import { createPodNetwork, type NodePodNetwork } from "../../node/network/edge/index.ts";
-import type { Runtime } from "../../node/runtime/index.ts";
-import type { EmbeddedImages } from "../../node/runtime/edge/index.ts";
+import { cidrsOf, formatCidr, type World } from "#lib/base/index.ts";
+import { nodePrefixLength } from "#api/index.ts";
+import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
+import type { Runtime } from "#node/runtime/index.ts";
+import type { EmbeddedImages } from "#node/runtime/io.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { containerdSocket, type DataPaths } from "../config/paths.ts";
@@ -29,22 +29,22 @@ export interface NodeRuntimeOptions {
 export async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRuntime> {
   const { world, config, paths } = options;
   if (config.runtime === "simulated") {
-    const { createSimulatedRuntime } = await import("../../node/runtime/index.ts");
+    const { createSimulatedRuntime } = await import("#node/runtime/index.ts");
     return { runtime: createSimulatedRuntime({ world }) };
   }
   const network = createNetwork(options);
   const common = { world, directory: paths.runtime, network };
   if (config.runtime === "docker") {
-    const { createDockerRuntime } = await import("../../node/runtime/edge/index.ts");
+    const { createDockerRuntime } = await import("#node/runtime/io.ts");
     return started({ runtime: createDockerRuntime(common), network });
   }
   if (config.runtime === "cri") {
-    const { createCriRuntime } = await import("../../node/runtime/edge/index.ts");
+    const { createCriRuntime } = await import("#node/runtime/io.ts");
     const socketPath = config.criSocket ?? containerdSocket;
     const runtime = createCriRuntime({ ...common, socketPath, agentCommand: agentCommand(), ...config.containerLogs });
     return started({ runtime, network });
   }
-  const { createEmbeddedRuntime } = await import("../../node/runtime/edge/index.ts");
+  const { createEmbeddedRuntime } = await import("#node/runtime/io.ts");
   const runtime = createEmbeddedRuntime({
     ...common,
     agentCommand: agentCommand(),

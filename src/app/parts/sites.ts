@@ -1,8 +1,8 @@
 /** The static sites that scripts/sites.ts has built. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { builtPath } from "../../lib/base/edge.ts";
-import { openSite, type ServeSite } from "../../lib/sites/edge.ts";
+import { builtPath } from "#lib/base/io.ts";
+import { openSite, type ServeSite } from "#lib/sites/io.ts";
 
 /** Empty if the program runs from its source and nothing was built. */
 export function builtSites(): ReadonlyMap<string, ServeSite> {

@@ -2,12 +2,12 @@
  * The store of a server: its own Raft member, or an external etcd cluster. Both have a way to elect the server that
  * runs the leader tasks.
  */
-import type { World } from "../../lib/base/index.ts";
-import { type LeaderCallbacks, type Election, LeaseElection, TermElection } from "../../store/cluster/index.ts";
-import { createEtcdStorage } from "../../store/etcd/index.ts";
-import { createFileDisk, type Member, openMember, startConsensusThread } from "../../store/member/index.ts";
-import type { ClusterPki } from "../../lib/pki/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { type LeaderCallbacks, type Election, LeaseElection, TermElection } from "#store/cluster/index.ts";
+import { createEtcdStorage } from "#store/etcd/index.ts";
+import { createFileDisk, type Member, openMember, startConsensusThread } from "#store/member/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import type { DatastoreConfig, NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";

@@ -1,6 +1,6 @@
 /** Tries to open a TCP connection, to learn whether a machine is alive and a program listens on it. */
 import { connect } from "node:net";
-import type { ProbeAnswer, ProbeTarget } from "../../store/cluster/index.ts";
+import type { ProbeAnswer, ProbeTarget } from "#store/cluster/index.ts";
 
 /** The kernel repeats a lost SYN after one second. */
 const defaultTimeoutMs = 1_400;

@@ -1,7 +1,7 @@
 /** Starts the work on an upgrade when there is one. Until then its code is not loaded, and no timer runs. */
 import { existsSync, rmSync } from "node:fs";
-import { type Cancel, joinHostPort, type World } from "../../lib/base/index.ts";
-import type { Storage, WatchHandle } from "../../store/mvcc/index.ts";
+import { type Cancel, joinHostPort, type World } from "#lib/base/index.ts";
+import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
 import type { StartContext } from "../node.ts";
 import { connectToApi } from "../processes/api-access.ts";
 import type { FollowerOptions } from "../upgrade/follower.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 import { claimDataplane } from "./dataplane-claim.ts";
 
 test("one agent has the claim until it releases it", async () => {

@@ -1,7 +1,7 @@
 /** Only one agent may use the devices, rules and DNS address of a network namespace. */
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { createFileDisk, DiskError } from "../../store/member/index.ts";
+import { createFileDisk, DiskError } from "#store/member/index.ts";
 
 export interface Claim {
   release(): void;

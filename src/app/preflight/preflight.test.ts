@@ -10,21 +10,21 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { parseYamlDocuments } from "../../api/index.ts";
-import { createFileDisk } from "../../store/member/index.ts";
+import { parseYamlDocuments } from "#api/index.ts";
+import { createFileDisk } from "#store/member/index.ts";
 import { resolveConfig } from "../config/config.ts";
 import type { NodeSettings } from "../config/node-config.ts";
 import { askControl } from "../control/client.ts";
 import { serveControlSocket } from "../control/socket.ts";
-import { createKey } from "../../lib/pki/index.ts";
+import { createKey } from "#lib/pki/index.ts";
 import { formatKubeconfig, writeKubeconfig } from "../config/kubeconfig.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";
 import { listeningInodes } from "./port-owner.ts";
 import { preflight } from "./preflight.ts";
 import { resetNode } from "../offline/reset.ts";
-import { freePort } from "../../../test/support/free-ports.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { freePort } from "#test/support/free-ports.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const check = (dataDir: string, more: NodeSettings = {}) =>
   preflight(

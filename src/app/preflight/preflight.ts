@@ -14,8 +14,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { joinHostPort } from "../../lib/base/index.ts";
-import { createFileDisk, DiskError } from "../../store/member/index.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import { createFileDisk, DiskError } from "#store/member/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/config-error.ts";

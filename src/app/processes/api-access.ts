@@ -3,9 +3,9 @@
  * worker the node's own API port, with a client certificate.
  */
 import { chmodSync, rmSync } from "node:fs";
-import { createClient, type Client } from "../../api/client/index.ts";
-import { createHttpsTransport, createSocketTransport } from "../../api/client/edge.ts";
-import type { ApiServer, UserInfo } from "../../apiserver/index.ts";
+import { createClient, type Client } from "#api/client/index.ts";
+import { createHttpsTransport, createSocketTransport } from "#api/client/io.ts";
+import type { ApiServer, UserInfo } from "#apiserver/index.ts";
 import { userAgentOf } from "../version.ts";
 
 export type ApiAccess =

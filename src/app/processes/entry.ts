@@ -1,6 +1,6 @@
 /** `agent part <name>`: the process of one part. The agent that started it calls its methods. */
-import { PR, signals } from "../../lib/linux/index.ts";
-import { processControl } from "../../lib/linux/edge/index.ts";
+import { PR, signals } from "#lib/linux/index.ts";
+import { processControl } from "#lib/linux/io.ts";
 import { releaseMemoryWhenIdle } from "../supervision/release-memory.ts";
 import { type PartMethods, type ToPart, type FromPart, toSent } from "./messages.ts";
 import type { PartProgram } from "./part-program.ts";

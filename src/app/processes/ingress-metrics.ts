@@ -1,6 +1,6 @@
 /** The metrics of the HTTP proxy go from its process to that of the kubelet, which serves them on port 10250. */
 import { rmSync } from "node:fs";
-import type { Running } from "../../lib/base/index.ts";
+import type { Running } from "#lib/base/index.ts";
 
 const answerMsMax = 2_000;
 

@@ -1,11 +1,11 @@
 /** The process of the HTTP proxy for Ingresses. */
-import { createInformerSet, GatewayInformers, resourceReferences } from "../../api/client/index.ts";
-import { serviceTraffic } from "../../api/index.ts";
-import { sleep, type World } from "../../lib/base/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { ClientPool, createClientLimits, type HttpServer, listenHttp, loadTlsContext } from "../../lib/http/index.ts";
-import { LogFile, standardOutput } from "../../lib/log-file/edge/index.ts";
-import { createAuthority, createChallengeCertificate, issueCertificate } from "../../lib/pki/index.ts";
+import { createInformerSet, GatewayInformers, resourceReferences } from "#api/client/index.ts";
+import { serviceTraffic } from "#api/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { ClientPool, createClientLimits, type HttpServer, listenHttp, loadTlsContext } from "#lib/http/index.ts";
+import { LogFile, standardOutput } from "#lib/log-file/index.ts";
+import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 import {
   AccessLog,
   followTlsChallenge,
@@ -13,8 +13,8 @@ import {
   HostCertificates,
   IngressProxy,
   MeasuredServices,
-} from "../../node/ingress/index.ts";
-import { TrafficReporter } from "../../node/proxy/index.ts";
+} from "#node/ingress/index.ts";
+import { TrafficReporter } from "#node/proxy/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import { portUser } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";

@@ -1,18 +1,12 @@
 /** The process of the kubelet: also the container runtime, the pod network, and the routes to pods of other nodes. */
-import { createEventRecorder, createInformerSet, type Informer, resourceReferences } from "../../api/client/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import type { KeepRunning, World } from "../../lib/base/index.ts";
-import {
-  createLinuxHost,
-  createLogind,
-  type KubeletServer,
-  serveKubelet,
-  servePodsApi,
-} from "../../node/kubelet/edge/index.ts";
-import { createKubelet, type KubeletOptions } from "../../node/kubelet/index.ts";
-import { NftPolicyTable } from "../../node/policy/edge/index.ts";
-import { NetworkPolicies } from "../../node/policy/index.ts";
+import { createEventRecorder, createInformerSet, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { KeepRunning, World } from "#lib/base/index.ts";
+import { createLinuxHost, createLogind, type KubeletServer, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
+import { createKubelet, type KubeletOptions } from "#node/kubelet/index.ts";
+import { NftPolicyTable } from "#node/policy/io.ts";
+import { NetworkPolicies } from "#node/policy/index.ts";
 import { type Addresses, clusterFamilies } from "../config/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { DataPaths } from "../config/paths.ts";

@@ -1,7 +1,7 @@
 /** The ports of Gateways: opened and closed as the routes say. */
-import type { Cancel, World } from "../../lib/base/index.ts";
-import type { HttpServer } from "../../lib/http/index.ts";
-import type { GatewayPort } from "../../node/ingress/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { HttpServer } from "#lib/http/index.ts";
+import type { GatewayPort } from "#node/ingress/index.ts";
 
 /** While another program has a port. */
 const retryMs = 10_000;

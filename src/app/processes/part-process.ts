@@ -2,7 +2,7 @@
  * Runs a part of the node in a process of its own, so that no fault and no load of the part holds up the rest of the
  * agent. A process that ends or hangs is replaced.
  */
-import { type Cancel, repeat, type Running, sleep, type World } from "../../lib/base/index.ts";
+import { type Cancel, repeat, type Running, sleep, type World } from "#lib/base/index.ts";
 import { countFailure, restartDelayMs } from "../supervision/restart-delay.ts";
 import { fromSent, type FromPart, type PartMethods, type ToPart } from "./messages.ts";
 

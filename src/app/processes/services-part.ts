@@ -1,18 +1,13 @@
 /** The process of the Service proxy and of DNS. */
-import { createInformerSet, resourceReferences } from "../../api/client/index.ts";
-import { serviceTraffic } from "../../api/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import type { KeepRunning, Running, World } from "../../lib/base/index.ts";
-import { neighbourDeviceFor, openNeighbourDevice } from "../../node/announcer/edge/index.ts";
-import { startAnnouncer } from "../../node/announcer/index.ts";
-import { createDns } from "../../node/dns/edge/index.ts";
-import {
-  createDataplanes,
-  HealthCheckPorts,
-  NftPacketCounters,
-  raiseConntrackSettings,
-} from "../../node/proxy/edge/index.ts";
-import { ConnectionMeter, createProxy, TrafficReporter } from "../../node/proxy/index.ts";
+import { createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { serviceTraffic } from "#api/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { KeepRunning, Running, World } from "#lib/base/index.ts";
+import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
+import { startAnnouncer } from "#node/announcer/index.ts";
+import { createDns } from "#node/dns/index.ts";
+import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
+import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
 import { clusterPorts } from "../config/cluster-ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { dataPaths } from "../config/paths.ts";

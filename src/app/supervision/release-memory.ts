@@ -1,5 +1,5 @@
 /** The start of a process runs much code that never runs again (decision 0077). */
-import { unmapUnusedCode } from "../../lib/linux/edge/index.ts";
+import { unmapUnusedCode } from "#lib/linux/io.ts";
 
 const windowMs = 10_000;
 /** The share of one core below which a process counts as idle. */

@@ -1,6 +1,6 @@
 /** A process with two parts, for supervisor.test.ts. Prints what happens to them as lines. */
 import { createServer } from "node:http";
-import { createSystemWorld } from "../../lib/base/edge.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { Supervisor } from "./supervisor.ts";
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { run } from "../../../scripts/run.ts";
+import { run } from "#scripts/run.ts";
 
 test("an error that escapes from a part restarts only this part", async () => {
   const { code, stdout, stderr } = await run([process.execPath, join(import.meta.dir, "supervised.fixture.ts")]);

@@ -3,7 +3,7 @@
  * part that has created it (`AsyncLocalStorage`), so an uncaught error names its part.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { type KeepRunning, type Running, sleep, type World } from "../../lib/base/index.ts";
+import { type KeepRunning, type Running, sleep, type World } from "#lib/base/index.ts";
 import { exitCodes } from "./exit-codes.ts";
 import { countFailure, restartDelayMs } from "./restart-delay.ts";
 

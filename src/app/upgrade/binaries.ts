@@ -2,8 +2,8 @@
 import { constants, existsSync, statSync } from "node:fs";
 import { appendFile, chmod, copyFile, mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { kubernetesRelease } from "../../api/index.ts";
-import { errorMessage, formatConflicts, formats, type FormatTable } from "../../lib/base/index.ts";
+import { kubernetesRelease } from "#api/index.ts";
+import { errorMessage, formatConflicts, formats, type FormatTable } from "#lib/base/index.ts";
 import type { Binary } from "./records.ts";
 
 /** Below the limit for the body of a request. */

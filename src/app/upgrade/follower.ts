@@ -2,9 +2,9 @@
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { link, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Client } from "../../api/client/index.ts";
-import { errorMessage, sleep, type World } from "../../lib/base/index.ts";
-import { clusterPaths } from "../../store/cluster/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { errorMessage, sleep, type World } from "#lib/base/index.ts";
+import { clusterPaths } from "#store/cluster/index.ts";
 import type { DataPaths } from "../config/paths.ts";
 import type { PartStatus } from "../control/methods.ts";
 import { agentCommand } from "../parts/runtime.ts";

@@ -1,9 +1,9 @@
 /** The paths below `/kubun/v1/upgrade`. The authorizer lets nodes report and fetch; all else is for administrators. */
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { badRequest } from "../../api/index.ts";
-import { isJsonObject, KeyedLock } from "../../lib/base/index.ts";
-import { encodeRecord, nodePrefix, nodePrefixEnd } from "../../store/cluster/index.ts";
+import { badRequest } from "#api/index.ts";
+import { isJsonObject, KeyedLock } from "#lib/base/index.ts";
+import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts";
 import {
   callingNode,
   type ClusterCall,

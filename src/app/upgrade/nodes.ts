@@ -1,8 +1,8 @@
 /** The nodes of the cluster as an upgrade sees them: their role, their health, and their reports. */
-import { type Client, resourceReferences } from "../../api/client/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
-import type { Member } from "../../store/member/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { type MemberInfo, readMemberInfos } from "../membership/member-info.ts";
 import type { UpgradeNode } from "./plan.ts";
 import { readReports, type Upgrade } from "./records.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { mulberry32 } from "../../lib/base/index.ts";
+import { mulberry32 } from "#lib/base/index.ts";
 import { noticeMs, orderFor, patienceMs, planNode, rollBack, type UpgradeNode, UpgradePlanner } from "./plan.ts";
 import { isUnderWay, type NodeReport, type Side, type Upgrade } from "./records.ts";
 

@@ -1,6 +1,6 @@
 /** An upgrade in the store: one record that the leader moves on, and one report of each node. */
-import { decodeRecord, encodeRecord } from "../../store/cluster/index.ts";
-import type { Storage } from "../../store/mvcc/index.ts";
+import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 
 export const upgradeKey = "/kubun/upgrade/current";
 /** The reports of nodes, by name. */

@@ -1,6 +1,6 @@
 /** A leader task: moves an upgrade on, as plan.ts decides. */
-import { sleep, type World } from "../../lib/base/index.ts";
-import { type LeaderKey, txnAsLeader } from "../../store/mvcc/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import { type LeaderKey, txnAsLeader } from "#store/mvcc/index.ts";
 import { type NodeSources, observeNodes } from "./nodes.ts";
 import { UpgradePlanner } from "./plan.ts";
 import { isUnderWay, readUpgrade, replaceUpgrade } from "./records.ts";

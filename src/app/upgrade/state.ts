@@ -1,7 +1,7 @@
 /** What a node knows of an upgrade, in `<data-dir>/upgrade`. The old and the new program both read and write it. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { formats, refuseNewerFormat } from "../../lib/base/index.ts";
+import { formats, refuseNewerFormat } from "#lib/base/index.ts";
 import { writePrivate } from "../config/node-file.ts";
 import type { Side } from "./records.ts";
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../../test/support/eventually.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
-import { createTextLogger, systemClock } from "../../lib/base/edge.ts";
-import type { Clock } from "../../lib/base/index.ts";
-import { identifyProcess } from "../../lib/linux/edge/index.ts";
+import { until } from "#test/support/eventually.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { createTextLogger, systemClock } from "#lib/base/io.ts";
+import type { Clock } from "#lib/base/index.ts";
+import { identifyProcess } from "#lib/linux/io.ts";
 import { readState, writeState } from "./state.ts";
 import { provenExitCode } from "./trial-protocol.ts";
 import { runTrial, withoutToken } from "./trial.ts";

@@ -2,9 +2,9 @@
  * Runs another program as this node, while this process only watches. The installed program stays in place until the
  * other one has proven itself, so a crash, a hang or a reboot all lead back to it.
  */
-import { errorMessage, sleep, within, type World } from "../../lib/base/index.ts";
-import { kill } from "../../lib/linux/edge/index.ts";
-import { signals } from "../../lib/linux/index.ts";
+import { errorMessage, sleep, within, type World } from "#lib/base/index.ts";
+import { kill } from "#lib/linux/io.ts";
+import { signals } from "#lib/linux/index.ts";
 import { replaceDurably } from "./binaries.ts";
 import { readState, withProblem, writeState } from "./state.ts";
 import { provenExitCode, trialVariable } from "./trial-protocol.ts";

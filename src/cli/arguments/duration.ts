@@ -1,5 +1,5 @@
 /** Durations in Go's notation, which kubectl uses too. */
-import { parseDuration as parse } from "../../lib/base/index.ts";
+import { parseDuration as parse } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 /** Converts `90s`, `1h30m`, `1.5s`, `500ms` or `0` to milliseconds. */

@@ -1,7 +1,7 @@
 /** Reads objects from the files, folders and URLs that `-f` names. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type KubeObject, parseYamlDocuments } from "../../api/index.ts";
+import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 

@@ -1,8 +1,8 @@
 /** Finds the pods and containers for arguments such as `web-abc`, `pod/web-abc` or `deploy/web`. */
-import { resourceReferences } from "../../api/client/index.ts";
-import { formatLabelSelector, type KubeObject, podSummary } from "../../api/index.ts";
-import type { Container, Pod } from "../../api/types/core.v1.ts";
-import type { LabelSelector } from "../../api/types/meta.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { formatLabelSelector, type KubeObject, podSummary } from "#api/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";

@@ -1,5 +1,5 @@
 /** Points in time: a revision, a time, or an age. */
-import { parseDuration } from "../../lib/base/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 /** Converts an argument to the value of the query parameter `at`. */

@@ -1,8 +1,8 @@
 /** The argument of `agent upgrade`: a folder with SHA256SUMS, one program, or the URL of either. */
 import { chmodSync, copyFileSync, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Binary, loadUpgrade } from "../../app/index.ts";
-import { errorMessage } from "../../lib/base/index.ts";
+import { type Binary, loadUpgrade } from "#app/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 export interface ReleaseOptions {

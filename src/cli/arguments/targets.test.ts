@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DiscoveredResource } from "../../api/client/index.ts";
+import type { DiscoveredResource } from "#api/client/index.ts";
 import { createCatalogue } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
 import { bufferIo } from "../terminal/test-io.ts";
 import { parseManifest, readManifests } from "./manifests.ts";
 import { chooseObjects, parseTargets, targetPath } from "./targets.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const base = { version: "v1", shortNames: [], categories: ["all"], verbs: ["get", "list", "delete"] };
 const pods: DiscoveredResource = { ...base, group: "", plural: "pods", singular: "pod", kind: "Pod", namespaced: true };

@@ -1,6 +1,6 @@
 /** Objects in arguments: `pod x y`, `deploy/web svc/web`, `pods,services`, `all`. */
-import { collectionPath, type DiscoveredResource, objectPath, type ObjectName } from "../../api/client/index.ts";
-import type { KubeObject } from "../../api/index.ts";
+import { collectionPath, type DiscoveredResource, objectPath, type ObjectName } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { resourceName, singularName } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";

@@ -1,6 +1,6 @@
 /** What `label`, `annotate`, `taint`, `cordon` and `patch` share: choose objects, patch each one, and report it. */
-import { objectPath, type PatchType } from "../../api/client/index.ts";
-import { applyPatch, isReason, type KubeObject, typeOfKind } from "../../api/index.ts";
+import { objectPath, type PatchType } from "#api/client/index.ts";
+import { applyPatch, isReason, type KubeObject, typeOfKind } from "#api/index.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { type ChosenObject, chooseObjects, type Selection, shortName } from "../arguments/targets.ts";
 import type { ConnectionOptions, Session } from "../connection/session.ts";

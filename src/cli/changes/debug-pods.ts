@@ -1,6 +1,6 @@
 /** The containers and pods of `agent debug`, with the profiles of KEP-1441. Pure. */
-import type { Container, Pod, SecurityContext } from "../../api/types/core.v1.ts";
-import { cloneJson } from "../../lib/base/index.ts";
+import type { Container, Pod, SecurityContext } from "#api/types/core.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 interface Profile {

@@ -1,6 +1,6 @@
 /** Which pods `drain` evicts, which it leaves, and which make it refuse. Messages are kubectl's. Pure. */
-import { controllerOf, isMirrorPod, keyOf } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { controllerOf, isMirrorPod, keyOf } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 
 export interface DrainPermissions {
   readonly ignoreDaemonsets?: boolean;

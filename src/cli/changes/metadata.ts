@@ -1,5 +1,5 @@
 /** The changes that `label` and `annotate` make. Messages are kubectl's. Pure. */
-import type { KubeObject } from "../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Change } from "./change-objects.ts";
 

@@ -1,5 +1,5 @@
 /** The changes that `taint` makes. Messages are kubectl's. Pure. */
-import type { Node, Taint } from "../../api/types/core.v1.ts";
+import type { Node, Taint } from "#api/types/core.v1.ts";
 import { UsageError } from "../errors.ts";
 import type { Change } from "./change-objects.ts";
 

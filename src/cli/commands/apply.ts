@@ -2,9 +2,9 @@
  * `agent apply`. As in kubectl, the client compares the last applied, the live and the new object, and sends a
  * strategic merge patch. With --server-side, the server merges the fields and tracks their managers.
  */
-import type { DiscoveredResource } from "../../api/client/index.ts";
-import { isReason, type KubeObject, threeWayMerge, typeOfKind } from "../../api/index.ts";
-import { cloneJson } from "../../lib/base/index.ts";
+import type { DiscoveredResource } from "#api/client/index.ts";
+import { isReason, type KubeObject, threeWayMerge, typeOfKind } from "#api/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { follow, limit } from "../connection/follow.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";

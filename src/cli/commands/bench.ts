@@ -17,8 +17,8 @@ import {
   type Size,
   type Workload,
   workloads,
-} from "../../lab/bench/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
+} from "#lab/bench/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { UsageError } from "../errors.ts";
 import { formatData, isDataFormat } from "../output/format.ts";

@@ -8,8 +8,8 @@ import {
   purposeOf,
   readNodeCertificates,
   readNodeFile,
-} from "../../app/index.ts";
-import { parseDuration } from "../../lib/base/index.ts";
+} from "#app/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";

@@ -1,6 +1,6 @@
 /** `agent chaos …`: runs clusters of this binary under faults, and checks the history of requests. */
 import { readFileSync } from "node:fs";
-import { askControl } from "../../app/index.ts";
+import { askControl } from "#app/index.ts";
 import {
   type ChaosReport,
   checkHistory,
@@ -8,7 +8,7 @@ import {
   type PartFaultsReport,
   runChaos,
   runPartFaults,
-} from "../../lab/chaos/index.ts";
+} from "#lab/chaos/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { UsageError } from "../errors.ts";

@@ -1,6 +1,6 @@
 /** `agent check`: whether a machine is fit for a node, and whether the nodes of a cluster reach each other. */
 import { existsSync } from "node:fs";
-import { checkMachine, dataPaths, type NodeSettings, readNodeFile, resolveConfig } from "../../app/index.ts";
+import { checkMachine, dataPaths, type NodeSettings, readNodeFile, resolveConfig } from "#app/index.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
 import { checkCluster, type ClusterFinding } from "../diagnosis/cluster-checks.ts";

@@ -1,7 +1,7 @@
 /** `agent completion` prints the script for a shell. The script calls the hidden command `agent __complete`. */
 import type { Command } from "commander";
-import { resourceReferences } from "../../api/client/index.ts";
-import { askControl } from "../../app/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { askControl } from "#app/index.ts";
 import { type Completion, completionAt } from "../completion/completion-at.ts";
 import { completionScripts, filesMarker } from "../completion/scripts.ts";
 import { findDataDirectory } from "../connection/local-node.ts";

@@ -1,7 +1,7 @@
 /** `agent cp`: copies files to and from a container, through the `tar` of its image. */
 import { existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, posix, resolve } from "node:path";
-import { writeTar } from "../../lib/tar/index.ts";
+import { writeTar } from "#lib/tar/index.ts";
 import { chooseContainer, podOf } from "../arguments/pod-target.ts";
 import { podStreamPath, runRemoteCommand } from "../connection/remote-command.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { hostname, userInfo } from "node:os";
 import { createInterface } from "node:readline";
-import { ApiError } from "../../api/index.ts";
-import type { SelfSubjectReview } from "../../api/types/authentication.v1.ts";
+import { ApiError } from "#api/index.ts";
+import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
 import { type LocalServer, startLocalServer } from "../dashboard/local-server.ts";
 import { codeLifeMs } from "../dashboard/sign-ins.ts";

@@ -1,7 +1,7 @@
 /** `agent debug`: starts a container with tools in a running pod, in a copy of a pod, or on a node. */
-import { resourceReferences } from "../../api/client/index.ts";
-import { explainProblem, findProblems } from "../../api/problems/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { explainProblem, findProblems } from "#api/problems/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { containersOf, podOf } from "../arguments/pod-target.ts";
 import { copyOfPod, debugContainer, type DebugFlags, podOnNode } from "../changes/debug-pods.ts";
 import { follow } from "../connection/follow.ts";

@@ -1,5 +1,5 @@
 /** `agent delete`: deletes objects, prints them as kubectl does, and waits until they are gone. */
-import { isReason } from "../../api/index.ts";
+import { isReason } from "#api/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { type ChosenObject, chooseObjects, displayName, type Selection, shortName } from "../arguments/targets.ts";

@@ -1,11 +1,11 @@
 /** `agent deploy`: from an image to an address with HTTPS in one command. It writes ordinary objects, as `apply` does. */
-import { type Application, managedBy, manifestsOf } from "../../api/application/index.ts";
-import { ifFound, type ObjectName, resourceReferences } from "../../api/client/index.ts";
-import { clusterImages, dumpYaml, isReason, type KubeObject } from "../../api/index.ts";
-import { findProblems, type Problem } from "../../api/problems/index.ts";
-import { dataPaths, readNodeFile } from "../../app/index.ts";
-import { errorMessage, isLoopbackIp, joinHostPort } from "../../lib/base/index.ts";
-import { fullName } from "../../node/runtime/images/index.ts";
+import { type Application, managedBy, manifestsOf } from "#api/application/index.ts";
+import { ifFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
+import { clusterImages, dumpYaml, isReason, type KubeObject } from "#api/index.ts";
+import { findProblems, type Problem } from "#api/problems/index.ts";
+import { dataPaths, readNodeFile } from "#app/index.ts";
+import { errorMessage, isLoopbackIp, joinHostPort } from "#lib/base/index.ts";
+import { fullName } from "#node/runtime/images/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { limit } from "../connection/follow.ts";
 import { writerOf } from "../connection/local-node.ts";

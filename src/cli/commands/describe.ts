@@ -1,8 +1,8 @@
 /** `agent describe`: reads an object and related objects. The text is made in ../describe. */
-import { resourceReferences } from "../../api/client/index.ts";
-import { formatLabelSelector, isReason, type KubeObject } from "../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../api/types/apps.v1.ts";
-import type { Event } from "../../api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { formatLabelSelector, isReason, type KubeObject } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Event } from "#api/types/core.v1.ts";
 import { fetchObjects, parseTargets, type Selection } from "../arguments/targets.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
 import { describeObject } from "../describe/describe.ts";

@@ -2,9 +2,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ifFound } from "../../api/client/index.ts";
-import type { KubeObject } from "../../api/index.ts";
-import type { Secret } from "../../api/types/core.v1.ts";
+import { ifFound } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { openSession } from "../connection/session.ts";
 import { describeError, UsageError } from "../errors.ts";

@@ -1,7 +1,7 @@
 /** `agent cordon`, `agent uncordon` and `agent drain`: keep pods away from a node, and move its pods to others. */
-import { ifFound, resourceReferences } from "../../api/client/index.ts";
-import { isReason, keyOf, parseTime } from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
+import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { isReason, keyOf, parseTime } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import type { ChosenObject } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";

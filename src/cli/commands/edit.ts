@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isReason, keyOf, type KubeObject, twoWayMerge, typeOfKind } from "../../api/index.ts";
+import { isReason, keyOf, type KubeObject, twoWayMerge, typeOfKind } from "#api/index.ts";
 import { parseManifest } from "../arguments/manifests.ts";
 import { type ChosenObject, shortName } from "../arguments/targets.ts";
 import { type ChangeOptions, objectsToChange, readObject } from "../changes/change-objects.ts";

@@ -1,7 +1,7 @@
 /** `agent encryption …`: the keys with which the store is encrypted. */
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { askControl, type EncryptionStatus } from "../../app/index.ts";
+import { askControl, type EncryptionStatus } from "#app/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";

@@ -1,7 +1,7 @@
 /** `agent events`: lists Events, oldest first, and prints new ones with -w. */
-import { resourceReferences } from "../../api/client/index.ts";
-import { formatHumanDuration } from "../../api/index.ts";
-import type { Event } from "../../api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { formatHumanDuration } from "#api/index.ts";
+import type { Event } from "#api/types/core.v1.ts";
 import { parseTargets } from "../arguments/targets.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
 import { eventTimeMs } from "../describe/events.ts";

@@ -1,5 +1,5 @@
 /** `agent exec` runs a command in a container. `agent attach` connects to the program that runs there. */
-import type { Pod } from "../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { chooseContainer, containersOf, podOf } from "../arguments/pod-target.ts";
 import { podStreamPath, runRemoteCommand } from "../connection/remote-command.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";

@@ -1,7 +1,7 @@
 /** `agent get`: prints the tables that the server makes, or objects as data. */
-import { createWatchDecoder, type DiscoveredResource } from "../../api/client/index.ts";
-import { formatAge, isReason, keyOf, type KubeObject } from "../../api/index.ts";
-import type { Table, TableRow } from "../../api/types/meta.v1.ts";
+import { createWatchDecoder, type DiscoveredResource } from "#api/client/index.ts";
+import { formatAge, isReason, keyOf, type KubeObject } from "#api/index.ts";
+import type { Table, TableRow } from "#api/types/meta.v1.ts";
 import { compareFields, type FieldPath, parseFieldPath, readField } from "../arguments/field-path.ts";
 import { fetchObjects, parseTargets, type Selection, type Target, targetPath } from "../arguments/targets.ts";
 import { singularName } from "../connection/discovery.ts";

@@ -1,5 +1,5 @@
 /** `agent history …`: earlier versions of an object, from the history that the server keeps. */
-import { isReason, type KubeObject } from "../../api/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
 import { fetchObjects, type NamedTarget, parseTargets, targetPath } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";

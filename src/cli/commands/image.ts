@@ -2,9 +2,9 @@
 import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { askControl } from "../../app/index.ts";
-import { applyChanges, fullName } from "../../node/runtime/images/index.ts";
-import type { ImageStatus } from "../../node/runtime/index.ts";
+import { askControl } from "#app/index.ts";
+import { applyChanges, fullName } from "#node/runtime/images/index.ts";
+import type { ImageStatus } from "#node/runtime/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";

@@ -8,7 +8,7 @@ import {
   type NodeSettings,
   readNodeFile,
   resolveConfig,
-} from "../../app/index.ts";
+} from "#app/index.ts";
 import { UsageError } from "../errors.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";

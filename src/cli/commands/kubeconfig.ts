@@ -1,4 +1,4 @@
-import { issueKubeconfig } from "../../app/index.ts";
+import { issueKubeconfig } from "#app/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";

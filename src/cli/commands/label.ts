@@ -1,5 +1,5 @@
 /** `agent label`, `agent annotate` and `agent taint`. */
-import type { KubeObject } from "../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { type ChangeOptions, changeObjects, objectsToChange, readObject } from "../changes/change-objects.ts";
 import { changeMetadata, type MetadataField, parsePairs } from "../changes/metadata.ts";
 import { changeTaints, parseTaints } from "../changes/taints.ts";

@@ -1,6 +1,6 @@
 /** `agent leave`: the agent of this machine removes its node from the cluster and stops. */
 import { resolve } from "node:path";
-import { askControl, defaultDataDirectory } from "../../app/index.ts";
+import { askControl, defaultDataDirectory } from "#app/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";

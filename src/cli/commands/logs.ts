@@ -1,5 +1,5 @@
 /** `agent logs`: logs of one or several containers. */
-import type { Pod } from "../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { chooseContainer, containersOf, podOf, podsBy } from "../arguments/pod-target.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";

@@ -1,7 +1,7 @@
 /** `agent patch`: changes single fields of objects. */
 import { readFileSync } from "node:fs";
-import { type KubeObject, parseYamlDocuments } from "../../api/index.ts";
-import { equalJson, errorMessage } from "../../lib/base/index.ts";
+import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
+import { equalJson, errorMessage } from "#lib/base/index.ts";
 import { type Change, type ChangeOptions, changeObjects, objectsToChange } from "../changes/change-objects.ts";
 import { openSession } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";

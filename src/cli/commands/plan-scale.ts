@@ -1,7 +1,7 @@
 /** `agent plan --scale`: what the node autoscaler would do now. Changes nothing. */
-import { keyOf, type NodePool, nodePools } from "../../api/index.ts";
-import { ClusterView, planScaling, type ScalingPlan } from "../../control/autoscaler/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
+import { keyOf, type NodePool, nodePools } from "#api/index.ts";
+import { ClusterView, planScaling, type ScalingPlan } from "#control/autoscaler/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import type { Session } from "../connection/session.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";

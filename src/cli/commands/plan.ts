@@ -2,10 +2,10 @@
  * `agent plan -f`: the nodes that the scheduler would choose for the pods of a manifest, and the pods that it would
  * preempt. `agent plan pod/x`: for each node, why the pod is not there. Both change nothing.
  */
-import { resourceReferences } from "../../api/client/index.ts";
-import { isReason, type KubeObject, type Selector, selectorFromLabelSelector } from "../../api/index.ts";
-import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, PodTemplateSpec } from "../../api/types/core.v1.ts";
-import type { LabelSelector } from "../../api/types/meta.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { isReason, type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
+import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
   explainPod,
   takeSnapshot,
@@ -13,8 +13,8 @@ import {
   planPods,
   type PodExplanation,
   withStorage,
-} from "../../control/scheduler/index.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
+} from "#control/scheduler/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { readManifests } from "../arguments/manifests.ts";
 import { parseTargets } from "../arguments/targets.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";

@@ -4,10 +4,10 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { resourceReferences } from "../../api/client/index.ts";
-import type { Pod, Service } from "../../api/types/core.v1.ts";
-import { errorMessage, joinHostPort } from "../../lib/base/index.ts";
-import { SpdyConnection } from "../../lib/spdy/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import { errorMessage, joinHostPort } from "#lib/base/index.ts";
+import { SpdyConnection } from "#lib/spdy/index.ts";
 import { podOf } from "../arguments/pod-target.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { openStream } from "../connection/remote-command.ts";

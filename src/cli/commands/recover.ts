@@ -1,6 +1,6 @@
 /** `agent recover`: makes a new cluster from one server whose cluster has permanently lost its quorum. */
 import { resolve } from "node:path";
-import { defaultDataDirectory, recoverNode } from "../../app/index.ts";
+import { defaultDataDirectory, recoverNode } from "#app/index.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";

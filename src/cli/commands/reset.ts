@@ -1,7 +1,7 @@
 /** `agent reset`: ends every container of the node and removes its mounts, devices, rules and data. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { defaultDataDirectory, resetNode } from "../../app/index.ts";
+import { defaultDataDirectory, resetNode } from "#app/index.ts";
 import { isConfirmed } from "../terminal/confirm.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";

@@ -1,8 +1,8 @@
 /** `agent rollout …`: watches and controls the roll-out of Deployments. */
-import { type Client, type ObjectName, resourceReferences } from "../../api/client/index.ts";
-import { controllerOf } from "../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../api/types/apps.v1.ts";
-import { cloneJson } from "../../lib/base/index.ts";
+import { type Client, type ObjectName, resourceReferences } from "#api/client/index.ts";
+import { controllerOf } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { fetchObjects, namedObject, parseTargets, type Selection } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";

@@ -1,4 +1,4 @@
-import { isReason } from "../../api/index.ts";
+import { isReason } from "#api/index.ts";
 import { chooseObjects, type Selection, shortName } from "../arguments/targets.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { resourceName } from "../connection/discovery.ts";

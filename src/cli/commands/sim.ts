@@ -1,6 +1,6 @@
 /** `agent sim run`: the deterministic simulation of src/lab/sim. */
-import { gitCommit } from "../../app/index.ts";
-import { type RunEnvironment, runSimulations, type SimulationRun } from "../../lab/sim/index.ts";
+import { gitCommit } from "#app/index.ts";
+import { type RunEnvironment, runSimulations, type SimulationRun } from "#lab/sim/index.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";

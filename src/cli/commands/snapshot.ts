@@ -1,7 +1,7 @@
 /** `agent snapshot …`: backups of the store, in files or in a bucket of an S3 store. */
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { askControl, dataPaths, defaultDataDirectory, restoreNode, s3FromEnvironment } from "../../app/index.ts";
+import { askControl, dataPaths, defaultDataDirectory, restoreNode, s3FromEnvironment } from "#app/index.ts";
 import {
   type Backup,
   BackupError,
@@ -12,7 +12,7 @@ import {
   openLocation,
   readBackup,
   splitTarget,
-} from "../../store/backup/index.ts";
+} from "#store/backup/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { UsageError } from "../errors.ts";
 import { formatBytes } from "../output/bytes.ts";

@@ -2,10 +2,10 @@
  * `agent status`: the health of this node and of the cluster. The data about the node comes from the data directory and
  * the control socket, so it is there even if the API server is down. The exit code is 1 if there is a problem.
  */
-import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "../../api/index.ts";
-import { type ClusterState, explainProblem, findProblems, type Problem } from "../../api/problems/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
-import { type AgentStatus, askControl, dataPaths, readNodeFile, type ReplicaStatus } from "../../app/index.ts";
+import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "#api/index.ts";
+import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { type AgentStatus, askControl, dataPaths, readNodeFile, type ReplicaStatus } from "#app/index.ts";
 import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";

@@ -1,10 +1,10 @@
 /** `agent support`: one archive with state, metrics and logs, and without secrets. It packs what it can get. */
 import { existsSync, writeFileSync } from "node:fs";
-import type { Client } from "../../api/client/index.ts";
-import { type ClusterState, explainProblem, findProblems, problemSources } from "../../api/problems/index.ts";
-import type { KubeList, KubeObject } from "../../api/index.ts";
-import { errorMessage } from "../../lib/base/index.ts";
-import { fileEntry, writeTar } from "../../lib/tar/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { type ClusterState, explainProblem, findProblems, problemSources } from "#api/problems/index.ts";
+import type { KubeList, KubeObject } from "#api/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";

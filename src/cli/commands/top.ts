@@ -1,7 +1,7 @@
 /** `agent top`: the CPU and memory that nodes or pods use now, or have used in the last hours. */
-import { resourceReferences } from "../../api/client/index.ts";
-import { isConditionTrue, keyOf, type KubeList, parseKey, parseQuantity, parseTime } from "../../api/index.ts";
-import type { NodeMetrics, PodMetrics } from "../../api/types/metrics.v1beta1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { isConditionTrue, keyOf, type KubeList, parseKey, parseQuantity, parseTime } from "#api/index.ts";
+import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { type ConnectionOptions, openSession, type Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";

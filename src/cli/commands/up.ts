@@ -1,8 +1,8 @@
 /** `agent up` and `agent join`: run a node in the foreground until SIGTERM or SIGINT. */
 import { readFileSync } from "node:fs";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { PR, signals } from "../../lib/linux/index.ts";
-import { hideArgument, notifyService, processControl } from "../../lib/linux/edge/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { PR, signals } from "#lib/linux/index.ts";
+import { hideArgument, notifyService, processControl } from "#lib/linux/io.ts";
 import {
   countFailure,
   dataPaths,
@@ -18,7 +18,7 @@ import {
   resolveConfig,
   restartDelayMs,
   startNode,
-} from "../../app/index.ts";
+} from "#app/index.ts";
 import { UsageError } from "../errors.ts";
 import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";

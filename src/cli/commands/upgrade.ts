@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Client } from "../../api/client/index.ts";
-import { architecture, loadUpgrade, type Upgrade, type UpgradeStatus } from "../../app/index.ts";
-import { errorMessage } from "../../lib/base/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { architecture, loadUpgrade, type Upgrade, type UpgradeStatus } from "#app/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { type LocalBinary, readRelease } from "../arguments/release.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";

@@ -1,5 +1,5 @@
-import { architecture, gitCommit, kubernetesVersion, kubunVersion } from "../../app/index.ts";
-import { formats } from "../../lib/base/index.ts";
+import { architecture, gitCommit, kubernetesVersion, kubunVersion } from "#app/index.ts";
+import { formats } from "#lib/base/index.ts";
 import type { Io } from "../terminal/io.ts";
 
 /** `agent upgrade` of other versions reads the JSON. */

@@ -1,5 +1,5 @@
 /** `agent wait`: waits until a condition holds, a field has a value, or an object exists or is gone. */
-import { isReason, type KubeObject } from "../../api/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { type FieldPath, parseFieldPath, readField, textOf } from "../arguments/field-path.ts";
 import { type ChosenObject, chooseObjects, displayName, type Selection, shortName } from "../arguments/targets.ts";

@@ -1,6 +1,6 @@
 /** Messages for servers that cannot be reached or refuse the credentials. They say what to do. */
 import { X509Certificate } from "node:crypto";
-import type { HttpsTransportOptions } from "../../api/client/index.ts";
+import type { HttpsTransportOptions } from "#api/client/index.ts";
 
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";

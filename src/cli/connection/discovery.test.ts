@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Client, DiscoveredResource } from "../../api/client/index.ts";
+import type { Client, DiscoveredResource } from "#api/client/index.ts";
 import { createCatalogue, discover, editDistance } from "./discovery.ts";
 
 function entry(plural: string, more: Partial<DiscoveredResource> = {}): DiscoveredResource {

@@ -1,5 +1,5 @@
 /** The resources of the server, and their names: `deploy`, `Pod`, `deployments.apps`. */
-import { type Client, type DiscoveredResource, discoverResources } from "../../api/client/index.ts";
+import { type Client, type DiscoveredResource, discoverResources } from "#api/client/index.ts";
 import { UsageError } from "../errors.ts";
 
 export interface Catalogue {

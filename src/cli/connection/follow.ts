@@ -1,6 +1,6 @@
 /** The changes of one object, for commands that wait for a condition. */
-import type { ObjectName, ResourceReference } from "../../api/client/index.ts";
-import { isReason, type KubeObject } from "../../api/index.ts";
+import type { ObjectName, ResourceReference } from "#api/client/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
 import type { Session } from "./session.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Finds the node of this machine, also if it was started with `--data-dir` or `--write-kubeconfig`. */
 import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { dataPaths, defaultDataDirectory } from "../../app/index.ts";
+import { dataPaths, defaultDataDirectory } from "#app/index.ts";
 
 export interface LocalNodeOptions {
   readonly dataDir?: string | undefined;

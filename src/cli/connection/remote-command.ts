@@ -1,7 +1,7 @@
 /** The protocol v5.channel.k8s.io over a WebSocket: the first byte of each message is the channel. */
-import { ApiError } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import type { Status } from "../../api/types/meta.v1.ts";
+import { ApiError } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { enterRawMode } from "../terminal/raw-mode.ts";

@@ -8,8 +8,8 @@ import {
   type HttpsTransportOptions,
   loadKubeconfig,
   type Transport,
-} from "../../api/client/index.ts";
-import { dataPaths, defaultDataDirectory, userAgent } from "../../app/index.ts";
+} from "#api/client/index.ts";
+import { dataPaths, defaultDataDirectory, userAgent } from "#app/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { withProgress } from "../terminal/progress.ts";

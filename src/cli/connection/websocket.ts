@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { connect as connectPlain, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { HttpsTransportOptions } from "../../api/client/index.ts";
+import type { HttpsTransportOptions } from "#api/client/index.ts";
 
 export interface WebSocketOptions {
   /** `https://host:port/path?query` */

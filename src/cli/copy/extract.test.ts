@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../test/support/test-folder.ts";
-import { fileEntry, type NewEntry, writeTar } from "../../lib/tar/index.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
 import { extract } from "./extract.ts";
 
 const root = testFolder();

@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, lstatSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readTar } from "../../lib/tar/index.ts";
+import { readTar } from "#lib/tar/index.ts";
 import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
 

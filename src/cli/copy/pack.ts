@@ -1,7 +1,7 @@
 /** Local files as entries of a tar archive. */
 import { createReadStream, lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
-import type { NewEntry } from "../../lib/tar/index.ts";
+import type { NewEntry } from "#lib/tar/index.ts";
 import { UsageError } from "../errors.ts";
 
 /** `path` and all below it, under the name `name`. Links stay links. Sockets and devices are left out. */

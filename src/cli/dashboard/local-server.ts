@@ -4,10 +4,10 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Server, ServerWebSocket } from "bun";
-import { createHttpsTransport } from "../../api/client/edge.ts";
-import type { HttpsTransportOptions, Transport } from "../../api/client/index.ts";
-import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauthorized } from "../../api/index.ts";
-import { errorMessage } from "../../lib/base/index.ts";
+import { createHttpsTransport } from "#api/client/io.ts";
+import type { HttpsTransportOptions, Transport } from "#api/client/index.ts";
+import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauthorized } from "#api/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { openWebSocket, UpgradeRefused, type WebSocketConnection } from "../connection/websocket.ts";
 import { SignIns } from "./sign-ins.ts";
 

@@ -1,10 +1,10 @@
 /** The flags of `agent deploy`, checked. They follow `docker run` where it has the same flag. */
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
-import type { Application } from "../../api/application/index.ts";
-import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "../../api/index.ts";
-import { errorMessage } from "../../lib/base/index.ts";
-import { fullName } from "../../node/runtime/images/index.ts";
+import type { Application } from "#api/application/index.ts";
+import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "#api/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { fullName } from "#node/runtime/images/index.ts";
 import { parseWholeNumber } from "../arguments/whole-number.ts";
 import { UsageError } from "../errors.ts";
 

@@ -1,9 +1,9 @@
 /** Waits until the newest pods of a Deployment serve, or have a problem that waiting does not cure. */
-import { type ObjectName, resourceReferences } from "../../api/client/index.ts";
-import { isControlledBy, podSummary } from "../../api/index.ts";
-import { findProblems, type Problem, type ProblemCode } from "../../api/problems/index.ts";
-import type { Deployment } from "../../api/types/apps.v1.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { type ObjectName, resourceReferences } from "#api/client/index.ts";
+import { isControlledBy, podSummary } from "#api/index.ts";
+import { findProblems, type Problem, type ProblemCode } from "#api/problems/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { progressOf, revisionAnnotation } from "../commands/rollout.ts";
 import type { Session } from "../connection/session.ts";
 import { readClusterState } from "../diagnosis/cluster-state.ts";

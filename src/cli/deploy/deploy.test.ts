@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Deployment } from "../../api/types/apps.v1.ts";
-import { manifestsOf } from "../../api/application/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import { manifestsOf } from "#api/application/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 
 const parse = (flags: Partial<ApplicationFlags>, words = ["shop"]) =>

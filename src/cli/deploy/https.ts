@@ -1,6 +1,6 @@
 /** Asks the HTTP proxy of a node for a host, as a client would. */
 import { request } from "node:https";
-import { type Client, ifFound, resourceReferences } from "../../api/client/index.ts";
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 
 /** The PEM of the authority that signs the certificates of hosts. Undefined before the first Ingress of the cluster. */
 export async function readIngressAuthority(client: Client): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { KubeObject } from "../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { describeObject } from "./describe.ts";
 import { formatProbe, stateLines } from "./pod-spec.ts";
 import { annotationLines, render, title } from "./text.ts";

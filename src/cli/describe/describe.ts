@@ -1,6 +1,6 @@
 /** The text of `agent describe` for one object: metadata, the fields of its kind, then its Events. Pure. */
-import type { KubeObject } from "../../api/index.ts";
-import type { Event } from "../../api/types/core.v1.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Event } from "#api/types/core.v1.ts";
 import type { Describer, Related } from "./describer.ts";
 import { eventsLine } from "./events.ts";
 import { describeGeneric, describers, headLines } from "./kinds.ts";

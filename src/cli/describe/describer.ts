@@ -1,8 +1,8 @@
-import type { KubeObject } from "../../api/index.ts";
-import type { ReplicaSet } from "../../api/types/apps.v1.ts";
-import type { Lease } from "../../api/types/coordination.v1.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Lease } from "#api/types/coordination.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Line } from "./text.ts";
 
 /** Other objects whose data is part of the description. */

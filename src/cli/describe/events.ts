@@ -1,5 +1,5 @@
-import { formatHumanDuration } from "../../api/index.ts";
-import type { Event } from "../../api/types/core.v1.ts";
+import { formatHumanDuration } from "#api/index.ts";
+import type { Event } from "#api/types/core.v1.ts";
 import type { Line } from "./text.ts";
 
 /** The time at which the event happened last. */

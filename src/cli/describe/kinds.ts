@@ -8,10 +8,10 @@ import {
   parseTime,
   podSummary,
   qosClass,
-} from "../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../api/types/apps.v1.ts";
-import type { ConfigMap, Namespace, Pod, Secret, Service } from "../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
+} from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { ConfigMap, Namespace, Pod, Secret, Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Describer } from "./describer.ts";
 import { describeNode } from "./node.ts";
 import { specLines, templateLines, tolerationLines } from "./pod-spec.ts";

@@ -8,8 +8,8 @@ import {
   quantityFromValue,
   quantityMilliValue,
   zeroQuantity,
-} from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Describer } from "./describer.ts";
 import { conditionTable, fields, type Line, title, type Value } from "./text.ts";
 

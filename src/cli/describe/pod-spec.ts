@@ -1,5 +1,5 @@
 /** Containers, probes and volumes, for pods and pod templates. */
-import { formatQuantity, isSidecar, parseTime, tryParseQuantity } from "../../api/index.ts";
+import { formatQuantity, isSidecar, parseTime, tryParseQuantity } from "#api/index.ts";
 import type {
   Container,
   ContainerState,
@@ -11,7 +11,7 @@ import type {
   Probe,
   Toleration,
   Volume,
-} from "../../api/types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { annotationLines, fields, type Line, pairs, timeLine, title, type Value } from "./text.ts";
 
 export function templateLines(template: PodTemplateSpec | undefined): readonly Line[] {

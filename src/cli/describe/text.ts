@@ -1,5 +1,5 @@
 /** The layout of `agent describe`: aligned names and values, indented blocks and tables. Pure. */
-import { formatAge, formatHumanDuration, parseTime } from "../../api/index.ts";
+import { formatAge, formatHumanDuration, parseTime } from "#api/index.ts";
 import { formatTable } from "../output/table.ts";
 
 /** A name and its value. Lines without a value are not printed. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Node } from "../../api/types/core.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { compareClocks, compareVersions } from "./cluster-checks.ts";
 
 const clocks = (offsetMs: number, errorMs: number) =>

@@ -1,7 +1,7 @@
 /** Reads the objects from which `api/problems` derives problems. */
-import type { Client } from "../../api/client/index.ts";
-import { type ClusterState, findProblems, type ProblemSource, problemSources } from "../../api/problems/index.ts";
-import { resources } from "../../api/index.ts";
+import type { Client } from "#api/client/index.ts";
+import { type ClusterState, findProblems, type ProblemSource, problemSources } from "#api/problems/index.ts";
+import { resources } from "#api/index.ts";
 
 type Key = keyof ClusterState;
 

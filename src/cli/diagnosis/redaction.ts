@@ -3,7 +3,7 @@
  * lose their values. Messages and logs lose every text that was such a value. All texts lose what looks like a credential.
  * Pure.
  */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 const removed = "[removed]";
 

@@ -1,8 +1,8 @@
 /** The sources of `agent support`. Each is named here; no folder is packed as a whole, so no key file can slip in. */
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { collectionPath, resourceReferences as kinds } from "../../api/client/index.ts";
-import { dataPaths } from "../../app/index.ts";
+import { collectionPath, resourceReferences as kinds } from "#api/client/index.ts";
+import { dataPaths } from "#app/index.ts";
 
 /** No custom resources: their fields are unknown, so their secrets are, too. */
 export const objectSources = Object.fromEntries(

@@ -1,8 +1,8 @@
 /**
  * Compares versions of an object field by field: changes, and for each field the version and manager that set it. Pure.
  */
-import { type FieldSet, hasChangedField, type KubeObject } from "../../api/index.ts";
-import type { ManagedFieldsEntry } from "../../api/types/meta.v1.ts";
+import { type FieldSet, hasChangedField, type KubeObject } from "#api/index.ts";
+import type { ManagedFieldsEntry } from "#api/types/meta.v1.ts";
 
 export interface Version {
   readonly revision: string;

@@ -1,4 +1,4 @@
-import { dumpYaml, type KubeList, type KubeObject } from "../../api/index.ts";
+import { dumpYaml, type KubeList, type KubeObject } from "#api/index.ts";
 
 export type OutputFormat = "table" | "wide" | "json" | "yaml" | "name";
 export type DataFormat = "json" | "yaml";

@@ -1,4 +1,4 @@
-import { concatBytes } from "../../lib/base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 
 const lineEnd = 0x0a;
 /** Longer lines are split. Without this limit, output without line ends could fill the memory. */

@@ -1,6 +1,6 @@
 /** Problems as text: what is wrong, since when, and what to do. */
-import { formatAge } from "../../api/index.ts";
-import { explainProblem, type Problem } from "../../api/problems/index.ts";
+import { formatAge } from "#api/index.ts";
+import { explainProblem, type Problem } from "#api/problems/index.ts";
 import { asTyped, oneLine, paragraph } from "./text.ts";
 
 /** Users choose the names of images, and a container can write 4 KiB into the message of its end. */

@@ -1,5 +1,5 @@
 /** Commands about this machine's node. */
-import { flagGroups, type NodeFlag } from "../../app/config/index.ts";
+import { flagGroups, type NodeFlag } from "#app/config/index.ts";
 import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
 

@@ -2,8 +2,8 @@
  * Raw mode of the local terminal: all keys, also Ctrl-C, reach the remote program, and its output is not changed. Bun's
  * own raw mode still converts line ends in the output, which breaks full-screen programs.
  */
-import { Arena, systemCall, trySystemCall } from "../../lib/linux/edge/index.ts";
-import { rawTerminalSettings, TCGETS, TCSETS, terminalSettingsBytes } from "../../lib/linux/index.ts";
+import { Arena, systemCall, trySystemCall } from "#lib/linux/io.ts";
+import { rawTerminalSettings, TCGETS, TCSETS, terminalSettingsBytes } from "#lib/linux/index.ts";
 
 /** Returns a function that restores the terminal. The terminal is also restored when the process ends. */
 export function enterRawMode(fd: number): () => void {

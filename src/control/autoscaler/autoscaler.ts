@@ -10,10 +10,10 @@ import {
   resourceReferences,
   type RunningInformer,
   type WorkQueue,
-} from "../../api/client/index.ts";
-import { isReason, type NodePool, nodePools, semanticallyEqual } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import { equalJson } from "../../lib/base/index.ts";
+} from "#api/client/index.ts";
+import { isReason, type NodePool, nodePools, semanticallyEqual } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
 import { type Change, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
 import { isUnschedulable, nodeFor, planScaling, type ScalingPlan, statusAfter } from "./plan.ts";

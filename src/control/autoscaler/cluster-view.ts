@@ -5,12 +5,12 @@ import {
   type Informer,
   type InformerSet,
   resourceReferences,
-} from "../../api/client/index.ts";
-import type { NodePool } from "../../api/index.ts";
-import type { DaemonSet } from "../../api/types/apps.v1.ts";
-import type { Node, PersistentVolume, Pod } from "../../api/types/core.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import { followSnapshot, type Profile, WhatIf } from "../scheduler/index.ts";
+} from "#api/client/index.ts";
+import type { NodePool } from "#api/index.ts";
+import type { DaemonSet } from "#api/types/apps.v1.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { followSnapshot, type Profile, WhatIf } from "#control/scheduler/index.ts";
 import type { ScalingFacts } from "./facts.ts";
 
 export interface ClusterViewOptions {

@@ -1,6 +1,6 @@
 /** What a node of a pool will look like before it exists. Pure. */
-import type { NodePool } from "../../api/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
+import type { NodePool } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { ScalingFacts } from "./facts.ts";
 
 export const labelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({

@@ -5,8 +5,8 @@
  *      │            ▲───────────────────────────┘           ▲
  *      └── the provider fails, or no Node is ready in time ─┘     From each state, also when the Node is lost.
  */
-import { findCondition } from "../../api/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
+import { findCondition } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { type Change, changeOf, type Member, type ScalingFacts, secondsSince } from "./facts.ts";
 
 export function planLifecycle(member: Member, facts: ScalingFacts): Change | undefined {

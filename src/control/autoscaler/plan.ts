@@ -6,8 +6,8 @@ import {
   type NodePool,
   type NodePoolStatus,
   setCondition,
-} from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Change, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
 import { labelsOf } from "./future-node.ts";
 import { planLifecycle } from "./lifecycle.ts";

@@ -1,6 +1,6 @@
 /** What creates and deletes machines, and the calls of providers that are under way. */
-import type { Client } from "../../api/client/index.ts";
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Client } from "#api/client/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import type { Member, Outcome } from "./facts.ts";
 
 /**

@@ -7,8 +7,8 @@ import {
   parseQuantity,
   selectorFromLabelSelector,
   selectorMatches,
-} from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Change, changeOf, limitsOf, type Member, type ScalingFacts, secondsSince } from "./facts.ts";
 
 export interface ScaleDown {

@@ -1,6 +1,6 @@
 /** Which pools grow for the pods that fit on no node. Pure. */
-import { aggregateRequests, type NodePool, parseTime } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { aggregateRequests, type NodePool, parseTime } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { type Change, limitsOf, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
 import { hostsOf } from "./hosts.ts";
 import { addFutureNode } from "./future-node.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { resourceReferences } from "../../api/client/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { defineController, type ControllerContext } from "./controller.ts";
 import { testInformer, testPod } from "./shared/test-objects.ts";
 

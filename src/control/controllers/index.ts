@@ -1,5 +1,5 @@
 /** Starts the controllers, and says what each may do. */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import type { ControllerDescriptor, PolicyRule } from "./controller.ts";
 import * as list from "./list.ts";
 import { runControllers, type Controllers, type StartControllersOptions } from "./run.ts";

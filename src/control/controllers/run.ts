@@ -1,12 +1,12 @@
 /** Runs controllers. They share informers; each has its own queue and identity. */
-import type { KeepRunning, Running, World } from "../../lib/base/index.ts";
+import type { KeepRunning, Running, World } from "#lib/base/index.ts";
 import {
   createEventRecorder,
   createInformerSet,
   createWorkQueue,
   type Client,
   type WorkQueueStats,
-} from "../../api/client/index.ts";
+} from "#api/client/index.ts";
 import type { ControllerDescriptor, ControllerOptions } from "./controller.ts";
 import { createServedKinds } from "./shared/served-kinds.ts";
 

@@ -2,9 +2,9 @@
  * Puts the scheduler together: informers fill the cluster state and the queue, and the loop schedules one pod of the
  * queue after the other.
  */
-import { createInformerSet, resourceReferences, type Client } from "../../api/client/index.ts";
-import { resourceClaimKeys } from "../../api/index.ts";
-import { assert, type World } from "../../lib/base/index.ts";
+import { createInformerSet, resourceReferences, type Client } from "#api/client/index.ts";
+import { resourceClaimKeys } from "#api/index.ts";
+import { assert, type World } from "#lib/base/index.ts";
 import { defaultProfile } from "./configuration/default-profile.ts";
 import type { Profile } from "./configuration/profile.ts";
 import { BindingCycle } from "./cycle/binding-cycle.ts";

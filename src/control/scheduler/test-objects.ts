@@ -1,5 +1,5 @@
 /** Nodes, pods and clusters for the scheduler's tests and benchmarks. */
-import type { Node, NodeSpec, Pod, PodSpec } from "../../api/types/core.v1.ts";
+import type { Node, NodeSpec, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { ClusterState } from "./state/cluster-state.ts";
 import { ClusterIndex } from "./engine/index/cluster-index.ts";
 import type { DeviceLister } from "./devices/claims.ts";

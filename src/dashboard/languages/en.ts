@@ -1,5 +1,5 @@
 /** The English texts. Their type is that of all languages. */
-import { type ProblemTexts, problemTexts } from "../../api/problems/index.ts";
+import { type ProblemTexts, problemTexts } from "#api/problems/index.ts";
 
 const number = (count: number) => count.toLocaleString("en");
 const counted = (count: number, noun: string) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;

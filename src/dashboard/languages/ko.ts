@@ -1,5 +1,5 @@
 /** The Korean texts. Terms are spelled as in the Korean documentation of Kubernetes. */
-import type { ProblemTexts } from "../../api/problems/index.ts";
+import type { ProblemTexts } from "#api/problems/index.ts";
 import type { Texts } from "./en.ts";
 
 const number = (count: number) => count.toLocaleString("ko");

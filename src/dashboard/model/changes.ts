@@ -1,9 +1,9 @@
 /** The changes that buttons make, as patches and objects. They are those of kubectl. */
-import type { PatchType } from "../../api/client/index.ts";
-import { controllerOf, isControlledBy, isMirrorPod, type KubeObject } from "../../api/index.ts";
-import type { ControllerRevision, ReplicaSet } from "../../api/types/apps.v1.ts";
-import type { CronJob, Job } from "../../api/types/batch.v1.ts";
-import type { Pod, PodTemplateSpec } from "../../api/types/core.v1.ts";
+import type { PatchType } from "#api/client/index.ts";
+import { controllerOf, isControlledBy, isMirrorPod, type KubeObject } from "#api/index.ts";
+import type { ControllerRevision, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
+import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { sortedBy } from "./filter.ts";
 import { hasEnded } from "./summaries.ts";
 

@@ -1,5 +1,5 @@
 /** The fields of the form "Deploy an image". */
-import type { Application } from "../../api/application/index.ts";
+import type { Application } from "#api/application/index.ts";
 
 export type FormFault = "hostWithoutPort" | "variableWithoutValue" | "noName";
 

@@ -1,6 +1,6 @@
 /** The fields of an object of any kind, as a list. */
-import type { KubeObject } from "../../api/index.ts";
-import { isJsonObject } from "../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 export type FieldValue = readonly [path: string, text: string];
 

@@ -1,5 +1,5 @@
 /** Figures as people read them. */
-import { tryParseQuantity } from "../../api/index.ts";
+import { tryParseQuantity } from "#api/index.ts";
 
 /** Cores or bytes. 0 for what is absent or no quantity. */
 export const amountOf = (quantity: string | number | undefined): number =>

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { forbidden, type KubeList, type KubeObject } from "../../api/index.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { forbidden, type KubeList, type KubeObject } from "#api/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type ListEvent, type ListState, LiveList, publishPeriodMs, type Query } from "./live-list.ts";
 
 const object = (name: string, resourceVersion = "1"): KubeObject => ({ metadata: { name, resourceVersion } });

@@ -2,9 +2,9 @@
  * A list that follows the API server. Unlike an informer it reads page by page and shows each page at once, and it reports
  * errors, because a person is waiting for both.
  */
-import { ApiError, keyOf, type KubeList, type KubeObject, type WatchEventType } from "../../api/index.ts";
-import type { Status } from "../../api/types/meta.v1.ts";
-import { type Cancel, type Clock, sleep } from "../../lib/base/index.ts";
+import { ApiError, keyOf, type KubeList, type KubeObject, type WatchEventType } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
+import { type Cancel, type Clock, sleep } from "#lib/base/index.ts";
 
 export interface ListState<T> {
   readonly items: readonly T[];

@@ -1,5 +1,5 @@
 /** The logs of several containers as one list, in the order of time. */
-import type { Pod } from "../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 
 export interface LogSource {
   readonly id: string;

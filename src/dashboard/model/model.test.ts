@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../api/client/index.ts";
-import { problemTexts } from "../../api/problems/index.ts";
-import type { Deployment } from "../../api/types/apps.v1.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { problemTexts } from "#api/problems/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { languages, preferredLanguage } from "../languages/index.ts";
 import { drainPlan } from "./changes.ts";
 import { applicationOf, nameOfImage } from "./deploy-form.ts";

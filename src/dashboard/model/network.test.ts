@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { Pod, Service } from "../../api/types/core.v1.ts";
-import type { Ingress, NetworkPolicySpec } from "../../api/types/networking.v1.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import type { Ingress, NetworkPolicySpec } from "#api/types/networking.v1.ts";
 import { reachOf } from "./reachability.ts";
 import { arrange, boxesOf, podGroups } from "./topology.ts";
 

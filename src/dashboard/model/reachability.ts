@@ -1,9 +1,9 @@
 /** Which pod may open connections to which, by the NetworkPolicies of both. */
-import { type Labels, selectorFromLabelSelector, selectorMatches } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import type { LabelSelector } from "../../api/types/meta.v1.ts";
-import type { NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "../../api/types/networking.v1.ts";
-import { cidrHas, cidrOf } from "../../lib/base/index.ts";
+import { type Labels, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
+import type { NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "#api/types/networking.v1.ts";
+import { cidrHas, cidrOf } from "#lib/base/index.ts";
 
 export interface PolicyContext {
   readonly policies: readonly NetworkPolicy[];

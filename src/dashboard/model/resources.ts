@@ -1,18 +1,10 @@
 /** The resources that pages name in their code. All others are known from discovery. */
-import type { ResourceReference } from "../../api/client/index.ts";
-import { groupVersion, type KubeObject } from "../../api/index.ts";
-import type { ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet } from "../../api/types/apps.v1.ts";
-import type { CronJob, Job } from "../../api/types/batch.v1.ts";
-import type {
-  ConfigMap,
-  Event,
-  Namespace,
-  Node,
-  PersistentVolumeClaim,
-  Pod,
-  Service,
-} from "../../api/types/core.v1.ts";
-import type { Ingress, NetworkPolicy } from "../../api/types/networking.v1.ts";
+import type { ResourceReference } from "#api/client/index.ts";
+import { groupVersion, type KubeObject } from "#api/index.ts";
+import type { ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
+import type { ConfigMap, Event, Namespace, Node, PersistentVolumeClaim, Pod, Service } from "#api/types/core.v1.ts";
+import type { Ingress, NetworkPolicy } from "#api/types/networking.v1.ts";
 
 export type Resource<T extends KubeObject = KubeObject> = ResourceReference<T>;
 

@@ -1,5 +1,5 @@
 /** What the OpenAPI schema of a kind allows: for completion, help and marks in the editor. The server has the last word. */
-import { isJsonObject } from "../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 export interface Schema {
   readonly $ref?: string;

@@ -1,8 +1,8 @@
 /** What a row or a heading says about an object. */
-import { controllerOf, isConditionTrue, type KubeObject, labelPairs, parseTime, podSummary } from "../../api/index.ts";
-import type { DaemonSet, Deployment, StatefulSet } from "../../api/types/apps.v1.ts";
-import type { CronJob, Job } from "../../api/types/batch.v1.ts";
-import type { Event, Node, Pod, PodTemplateSpec } from "../../api/types/core.v1.ts";
+import { controllerOf, isConditionTrue, type KubeObject, labelPairs, parseTime, podSummary } from "#api/index.ts";
+import type { DaemonSet, Deployment, StatefulSet } from "#api/types/apps.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
+import type { Event, Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { perObject } from "./filter.ts";
 
 /** The colour of a state. `busy`: on its way. `idle`: not meant to run. */

@@ -1,7 +1,7 @@
 /** The picture of the network: hosts of Ingresses lead to Services, and Services to the pods of workloads. */
-import { keyOf, labelPairs, selectorFromLabels, selectorMatches } from "../../api/index.ts";
-import type { Pod, Service } from "../../api/types/core.v1.ts";
-import type { Ingress } from "../../api/types/networking.v1.ts";
+import { keyOf, labelPairs, selectorFromLabels, selectorMatches } from "#api/index.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import { sortedBy } from "./filter.ts";
 import { hasEnded, podState, type Tone, workloadOfPod } from "./summaries.ts";
 

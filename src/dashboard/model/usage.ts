@@ -1,7 +1,7 @@
 /** CPU and memory: what is used now, what was used, and what is requested. */
-import { aggregateRequests, keyOf, parseTime } from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
-import type { NodeMetrics, PodMetrics } from "../../api/types/metrics.v1beta1.ts";
+import { aggregateRequests, keyOf, parseTime } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import { perObject } from "./filter.ts";
 import { amountOf } from "./format.ts";
 

@@ -1,6 +1,6 @@
 /** The history of one object (docs/history.md). */
-import type { KubeObject } from "../../api/index.ts";
-import { equalJson, isJsonObject } from "../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import { withoutBookkeeping } from "./changes.ts";
 
 /** An item of `?history=true`. A deletion has no object. */

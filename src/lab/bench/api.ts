@@ -1,5 +1,5 @@
 /** Requests to the API server in the same process, with a durable store: their cost without the network. */
-import { type Client, resourceReferences } from "../../api/client/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
 import { quantile, significant } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";

@@ -1,7 +1,7 @@
 /** A typical application: a Deployment, and if requested a Service and a disruption budget. */
-import { type Client, resourceReferences } from "../../api/client/index.ts";
-import type { Deployment } from "../../api/types/apps.v1.ts";
-import type { PodSpec } from "../../api/types/core.v1.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { PodSpec } from "#api/types/core.v1.ts";
 
 export interface Application {
   readonly name: string;

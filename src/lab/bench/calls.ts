@@ -1,7 +1,7 @@
 /** Counts API calls by client, verb and resource. Each item of a batch is one call. Watches are not counted. */
-import type { Client, ResourceReference } from "../../api/client/index.ts";
-import type { KubeObject } from "../../api/index.ts";
-import type { Controllers } from "../../control/controllers/index.ts";
+import type { Client, ResourceReference } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Controllers } from "#control/controllers/index.ts";
 
 /** Counts by name, the largest first. */
 export type Rates = Readonly<Record<string, number>>;

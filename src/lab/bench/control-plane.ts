@@ -3,19 +3,19 @@
  * part has its own identity, and requests pass the whole chain. There is no port for clients, and no kubelet.
  */
 import { join } from "node:path";
-import { createLocalClient } from "../../api/client/edge.ts";
-import { type Client, createClient } from "../../api/client/index.ts";
-import { resources } from "../../api/index.ts";
-import { type ApiServer, createApiServer, type Limits, type UserInfo } from "../../apiserver/index.ts";
+import { createLocalClient } from "#api/client/io.ts";
+import { type Client, createClient } from "#api/client/index.ts";
+import { resources } from "#api/index.ts";
+import { type ApiServer, createApiServer, type Limits, type UserInfo } from "#apiserver/index.ts";
 import {
   controllerPermissions,
   type Controllers,
   informerIdentity,
   startControllers,
-} from "../../control/controllers/index.ts";
-import { type Scheduler, startScheduler } from "../../control/scheduler/index.ts";
-import type { World } from "../../lib/base/index.ts";
-import { createAuthority, createKey, issueCertificate } from "../../lib/pki/index.ts";
+} from "#control/controllers/index.ts";
+import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { createAuthority, createKey, issueCertificate } from "#lib/pki/index.ts";
 import {
   createFileDisk,
   type Member,
@@ -23,8 +23,8 @@ import {
   openMember,
   peerCertificate,
   startConsensusThread,
-} from "../../store/member/index.ts";
-import { type HollowNodes, type HollowOptions, startHollowNodes } from "../hollow/index.ts";
+} from "#store/member/index.ts";
+import { type HollowNodes, type HollowOptions, startHollowNodes } from "#lab/hollow/index.ts";
 import { CallCounter } from "./calls.ts";
 
 export interface ControlPlaneOptions {

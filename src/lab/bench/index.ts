@@ -4,6 +4,6 @@ export { barChart, lineCharts } from "./chart.ts";
 export { type MillionFigures, runMillion } from "./million.ts";
 export { type ReconcileFigures, runReconcile } from "./reconcile.ts";
 export { runScheduler, type SchedulerFigures } from "./scheduler/run.ts";
-export { runStore } from "./edge/store.ts";
+export { runStore } from "./store.ts";
 export type { Size, Workload } from "./scheduler/workload.ts";
 export { workloads } from "./scheduler/workloads.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Node, Pod, PodSpec } from "../../api/types/core.v1.ts";
+import type { Node, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { findViolations } from "./invariants.ts";
 
 const node = (name: string, zone: string, more: Partial<Node["spec"]> = {}): Node => ({

@@ -11,7 +11,7 @@ import {
   selectorFromLabels,
   selectorFromLabelSelector,
   selectorMatches,
-} from "../../api/index.ts";
+} from "#api/index.ts";
 import type {
   Namespace,
   Node,
@@ -21,9 +21,9 @@ import type {
   Pod,
   PodAffinityTerm,
   TopologySpreadConstraint,
-} from "../../api/types/core.v1.ts";
-import type { ResourceClaim } from "../../api/types/resource.v1.ts";
-import type { CSINode } from "../../api/types/storage.v1.ts";
+} from "#api/types/core.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
+import type { CSINode } from "#api/types/storage.v1.ts";
 
 /** The number of violations of one rule that are listed. */
 const shownMax = 5;

@@ -2,16 +2,16 @@
  * Creates Deployments with very many pods. Controllers create ReplicaSets and pods, the scheduler binds them, and
  * simulated kubelets report them Running. All writes are durable.
  */
-import { type Client, createInformer, type ResourceReference, resourceReferences } from "../../api/client/index.ts";
-import type { KubeObject } from "../../api/index.ts";
-import type { Deployment } from "../../api/types/apps.v1.ts";
-import type { PodSpec } from "../../api/types/core.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import { troubledLives, type Troubles } from "../hollow/index.ts";
+import { type Client, createInformer, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { PodSpec } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { troubledLives, type Troubles } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
 import { runsBetween, type Rates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
-import { rssMegabytes, watchUsage } from "./edge/usage.ts";
+import { rssMegabytes, watchUsage } from "./usage.ts";
 import { quantile, round } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";
 import { NodeUsage } from "./invariants.ts";

@@ -3,16 +3,16 @@
  *
  *   change ──► observed (the controller says so) ──► written (the ReplicaSet has it) ──► settled (as many pods are ready)
  */
-import { type Client, createInformerSet, type Informer, resourceReferences } from "../../api/client/index.ts";
-import { controllerOf, keyOf, type KubeObject } from "../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../api/types/apps.v1.ts";
-import type { Node, Pod, PodSpec } from "../../api/types/core.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import { type HollowNodes, troubledLives, type Troubles } from "../hollow/index.ts";
+import { type Client, createInformerSet, type Informer, resourceReferences } from "#api/client/index.ts";
+import { controllerOf, keyOf, type KubeObject } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Node, Pod, PodSpec } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { type HollowNodes, troubledLives, type Troubles } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
 import { runsBetween, type Rates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
-import { watchUsage } from "./edge/usage.ts";
+import { watchUsage } from "./usage.ts";
 import { quantile, round } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";
 

@@ -1,8 +1,8 @@
 /** One agent of the cluster under test: a process of this binary in its own network namespace. */
 import { mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { sleep, type World } from "../../lib/base/index.ts";
-import { createEtcdStorage, type EtcdStorage } from "../../store/etcd/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import { createEtcdStorage, type EtcdStorage } from "#store/etcd/index.ts";
 import type { Machine, SegmentMachine } from "./segment.ts";
 
 export interface AgentOptions<Place extends Machine> {

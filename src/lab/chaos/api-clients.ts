@@ -1,8 +1,8 @@
 /**
  * Clients of the Kubernetes API. Each creates objects at any server that answers, and remembers the acknowledged ones.
  */
-import { sleep, type World } from "../../lib/base/index.ts";
-import type { SeededRandom } from "../sim/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import type { SeededRandom } from "#lab/sim/index.ts";
 import type { Agent } from "./agent.ts";
 import { type ApiRequest, requestsOf } from "./api-request.ts";
 

@@ -2,8 +2,8 @@
  * The faults. Each begins, lasts, and is undone. There is one at a time, so that a majority of the servers can always
  * work.
  */
-import { sleep, type World } from "../../lib/base/index.ts";
-import type { SeededRandom } from "../sim/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import type { SeededRandom } from "#lab/sim/index.ts";
 import type { Agent } from "./agent.ts";
 
 export interface Fault {

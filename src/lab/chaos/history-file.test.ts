@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { StoreModel, type Operation } from "../sim/index.ts";
+import { StoreModel, type Operation } from "#lab/sim/index.ts";
 import { checkHistory, packHistory } from "./history-file.ts";
 
 const value = new TextEncoder().encode("client 1");

@@ -1,7 +1,14 @@
 /** The history of a run in one packed file, so that it can be checked again: revisions, operations and watches. */
-import { PackedFormat } from "../../lib/pack/index.ts";
-import type { StorageEvent } from "../../store/mvcc/index.ts";
-import { checkOperations, checkWatch, type Operation, StoreModel, Violation, type WatchRecord } from "../sim/index.ts";
+import { PackedFormat } from "#lib/pack/index.ts";
+import type { StorageEvent } from "#store/mvcc/index.ts";
+import {
+  checkOperations,
+  checkWatch,
+  type Operation,
+  StoreModel,
+  Violation,
+  type WatchRecord,
+} from "#lab/sim/index.ts";
 import { ownPrefix } from "./store-clients.ts";
 
 interface HistoryFile {

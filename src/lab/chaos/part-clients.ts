@@ -1,6 +1,6 @@
 /** Clients of the parts of one node. Each repeats one kind of request and notes how long the answers take. */
 import { Resolver } from "node:dns/promises";
-import { sleep, type World } from "../../lib/base/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
 import type { Agent } from "./agent.ts";
 import { type ApiRequestInit, requestsOf } from "./api-request.ts";
 import type { Machine } from "./segment.ts";

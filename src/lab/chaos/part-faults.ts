@@ -5,10 +5,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { sleep, type World } from "../../lib/base/index.ts";
-import { RouteSocket } from "../../lib/netlink/index.ts";
-import { SeededRandom } from "../sim/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
+import { SeededRandom } from "#lab/sim/index.ts";
 import { Agent } from "./agent.ts";
 import { type Answer, type PartClient, partClients, type PartName, repeatRequests } from "./part-clients.ts";
 import type { Machine } from "./segment.ts";

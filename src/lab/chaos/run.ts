@@ -5,9 +5,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { sleep } from "../../lib/base/index.ts";
-import { StoreModel, SeededRandom } from "../sim/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { sleep } from "#lib/base/index.ts";
+import { StoreModel, SeededRandom } from "#lab/sim/index.ts";
 import { Agent, startAll } from "./agent.ts";
 import { ApiClients } from "./api-clients.ts";
 import { type FaultContext, faults } from "./faults.ts";

@@ -3,9 +3,9 @@
  * process, because nothing has a name outside of it.
  */
 import { closeSync, openSync, writeFileSync } from "node:fs";
-import { anyAddress, familyOf, ipBytes, type IpFamily } from "../../lib/base/index.ts";
-import { inNetworkNamespace, unshareNetworkNamespace } from "../../lib/linux/edge/index.ts";
-import { nft, NftBatch, NftSocket, RouteSocket } from "../../lib/netlink/index.ts";
+import { anyAddress, familyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
+import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
+import { nft, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 
 export interface Machine {
   readonly number: number;

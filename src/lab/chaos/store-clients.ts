@@ -1,9 +1,9 @@
 /** Clients of the store, over etcd's API. Each uses one server after another, and records requests and responses. */
-import { sleep, type World } from "../../lib/base/index.ts";
-import type { EtcdStorage } from "../../store/etcd/index.ts";
-import { StorageError } from "../../store/mvcc/index.ts";
-import type { Compare, StorageEvent } from "../../store/mvcc/index.ts";
-import type { Answer, Asked, StoreModel, Operation, WatchRecord, SeededRandom } from "../sim/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import type { EtcdStorage } from "#store/etcd/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { Compare, StorageEvent } from "#store/mvcc/index.ts";
+import type { Answer, Asked, StoreModel, Operation, WatchRecord, SeededRandom } from "#lab/sim/index.ts";
 import type { Agent } from "./agent.ts";
 
 export const ownPrefix = "/chaos/";

@@ -3,10 +3,10 @@
  * but has no object tree, timer or watch of its own: one watch brings the pods of all nodes, one timing wheel tells what is
  * due, and writes that are due together go out together.
  */
-import { formatTime, isReason, keyOf } from "../../api/index.ts";
-import type { Pod, PodStatus } from "../../api/types/core.v1.ts";
-import type { Logger, World } from "../../lib/base/index.ts";
-import { type Client, createInformer, resourceReferences, type RunningInformer } from "../../api/client/index.ts";
+import { formatTime, isReason, keyOf } from "#api/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
+import type { Logger, World } from "#lib/base/index.ts";
+import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
 import { heartbeatPeriodMs, type HollowNode, leaseNamespace, leaseObject, nodeObject, readyCondition } from "./node.ts";
 import { delayOf, finishedStatus, nextStep, podAddress, type PodLife, runningStatus, type Step } from "./pod.ts";
 import { Wheel } from "./wheel.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { isConditionTrue } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { isConditionTrue } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { heartbeatPeriodMs } from "./node.ts";
 import { delayOf, finishedStatus, nextStep, podAddress, type PodLife, runningStatus } from "./pod.ts";
 import { troubledLives } from "./troubles.ts";

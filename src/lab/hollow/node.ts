@@ -1,8 +1,8 @@
 /** The API objects of a hollow node. Pure. */
-import { kubernetesTag } from "../../api/index.ts";
-import { formatMicroTime, formatTime } from "../../api/index.ts";
-import type { Lease } from "../../api/types/coordination.v1.ts";
-import type { Node, NodeCondition, Taint } from "../../api/types/core.v1.ts";
+import { kubernetesTag } from "#api/index.ts";
+import { formatMicroTime, formatTime } from "#api/index.ts";
+import type { Lease } from "#api/types/coordination.v1.ts";
+import type { Node, NodeCondition, Taint } from "#api/types/core.v1.ts";
 
 export interface HollowNode {
   readonly name: string;

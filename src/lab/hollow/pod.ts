@@ -1,6 +1,6 @@
 /** The life of a pod without containers: its steps, their times, and the status that a kubelet would report. Pure. */
-import { formatTime, isConditionTrue } from "../../api/index.ts";
-import type { ContainerState, ContainerStatus, Pod, PodCondition, PodStatus } from "../../api/types/core.v1.ts";
+import { formatTime, isConditionTrue } from "#api/index.ts";
+import type { ContainerState, ContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 
 /** How long each step of a simulated pod takes, and how its containers end. */
 export interface PodLife {

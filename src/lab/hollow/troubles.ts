@@ -1,5 +1,5 @@
 /** Pods that are slow, crash or never become ready. The uid of a pod decides its troubles, so every caller gets the same answer. Pure. */
-import type { Pod } from "../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { PodLife } from "./pod.ts";
 
 export interface Troubles {

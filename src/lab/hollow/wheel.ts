@@ -2,7 +2,7 @@
  * A timing wheel: many delayed items, one timer. Due times are rounded up to ticks, and the items of one tick are delivered
  * together. Items cannot be removed; the receiver ignores those that are void.
  */
-import { type Cancel, type Clock, Heap } from "../../lib/base/index.ts";
+import { type Cancel, type Clock, Heap } from "#lib/base/index.ts";
 
 export class Wheel<T> {
   readonly #clock: Clock;

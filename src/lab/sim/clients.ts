@@ -1,7 +1,7 @@
 /** Clients of the store. Each makes one request after another to a member and records the answers. */
-import type { Member } from "../../store/member/index.ts";
-import { StorageError } from "../../store/mvcc/index.ts";
-import type { Compare, Op, RangeRequest, TxnRequest, WatchRequest } from "../../store/mvcc/index.ts";
+import type { Member } from "#store/member/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { Compare, Op, RangeRequest, TxnRequest, WatchRequest } from "#store/mvcc/index.ts";
 import type { LeaseRecord } from "./checkers/leases.ts";
 import type { Answer, Asked, Operation } from "./checkers/operations.ts";
 import type { WatchRecord } from "./checkers/watches.ts";

@@ -1,8 +1,8 @@
 /** The machines of a simulation, requests to their members, and changes of the membership. */
-import { MembershipError } from "../../store/member/index.ts";
-import type { Member, MemberOrigin } from "../../store/member/index.ts";
-import type { Configuration, MemberId, Membership } from "../../store/raft/index.ts";
-import { StorageError } from "../../store/mvcc/index.ts";
+import { MembershipError } from "#store/member/index.ts";
+import type { Member, MemberOrigin } from "#store/member/index.ts";
+import type { Configuration, MemberId, Membership } from "#store/raft/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import { Violation } from "./checkers/violation.ts";
 import { Machine } from "./machine.ts";
 import type { MachineOptions } from "./machine.ts";

@@ -4,7 +4,7 @@ export type { Answer, Asked, Operation } from "./checkers/operations.ts";
 export { Violation } from "./checkers/violation.ts";
 export { checkWatch } from "./checkers/watches.ts";
 export type { WatchRecord } from "./checkers/watches.ts";
-export { simulate } from "./edge.ts";
+export { simulate } from "./simulate.ts";
 export { runSeed, runSimulations } from "./run.ts";
 export type { RunEnvironment, SeedResult, SimulationRun } from "./run.ts";
 export type { Profile } from "./profile.ts";

@@ -2,8 +2,8 @@
  * A machine: a disk that persists, and the processes of one member. The identity never changes. When the disk is lost
  * or damaged, the machine does not return, and a new one replaces it.
  */
-import { AssertionError } from "../../lib/base/index.ts";
-import { DamageError, DiskError, FaultyDisk, LocalConsensus, openMember } from "../../store/member/index.ts";
+import { AssertionError } from "#lib/base/index.ts";
+import { DamageError, DiskError, FaultyDisk, LocalConsensus, openMember } from "#store/member/index.ts";
 import type {
   CommittedEntry,
   ConsensusStart,
@@ -14,9 +14,9 @@ import type {
   Member,
   MemberOrigin,
   CrashPoint,
-} from "../../store/member/index.ts";
-import type { MemberId } from "../../store/raft/index.ts";
-import type { StorageError, StorageEvent } from "../../store/mvcc/index.ts";
+} from "#store/member/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
+import type { StorageError, StorageEvent } from "#store/mvcc/index.ts";
 import type { SimNetwork } from "./network.ts";
 import { SimProcess } from "./process.ts";
 import type { Profile } from "./profile.ts";

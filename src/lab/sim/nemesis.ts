@@ -1,6 +1,6 @@
 /** Causes faults and does the work of operators, while clients send requests. */
-import type { CrashPoint } from "../../store/member/index.ts";
-import type { MemberId, Membership } from "../../store/raft/index.ts";
+import type { CrashPoint } from "#store/member/index.ts";
+import type { MemberId, Membership } from "#store/raft/index.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import type { SimNetwork } from "./network.ts";

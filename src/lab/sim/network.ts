@@ -2,9 +2,9 @@
  * The network between members. Messages are delayed, lost, duplicated and reordered, as `PeerTransport` allows. Links
  * are cut in one or both directions, and connections break.
  */
-import { decodePeerMessage } from "../../store/member/index.ts";
-import type { PeerHandler, PeerMessage, PeerTransport } from "../../store/member/index.ts";
-import type { MemberId } from "../../store/raft/index.ts";
+import { decodePeerMessage } from "#store/member/index.ts";
+import type { PeerHandler, PeerMessage, PeerTransport } from "#store/member/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
 import type { SimProcess } from "./process.ts";
 import type { NetworkProfile } from "./profile.ts";
 import type { SeededRandom } from "./random.ts";

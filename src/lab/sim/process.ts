@@ -3,7 +3,7 @@
  * disk and network. So it can be paused (SIGSTOP) or ended at any place, also in the middle of a function. The
  * remaining lines of that function then run without effect.
  */
-import type { Cancel, Clock, LogFields, Logger, World } from "../../lib/base/index.ts";
+import type { Cancel, Clock, LogFields, Logger, World } from "#lib/base/index.ts";
 import type { SeededRandom } from "./random.ts";
 import type { Timeline } from "./timeline.ts";
 

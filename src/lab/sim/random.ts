@@ -1,6 +1,6 @@
 /** The random numbers of a run. They all come from one seed, and each part has a sequence of its own. */
-import { assert, mulberry32 } from "../../lib/base/index.ts";
-import type { Random } from "../../lib/base/index.ts";
+import { assert, mulberry32 } from "#lib/base/index.ts";
+import type { Random } from "#lib/base/index.ts";
 
 export class SeededRandom implements Random {
   readonly #seed: number;

@@ -2,7 +2,7 @@
  * Runs simulations: one seed with its trace, or many seeds on several processes. Those run this program with `--worker`
  * and write a line of JSON for each seed.
  */
-import { simulate } from "./edge.ts";
+import { simulate } from "./simulate.ts";
 import type { Report } from "./simulation.ts";
 
 export interface SimulationRun {

@@ -3,9 +3,9 @@
  * there are faults, and no rule may be violated. Then the faults end; the core of the cluster must agree and serve
  * requests. At the end, all answers are checked.
  */
-import type { PeerMessage } from "../../store/member/index.ts";
-import type { MemberId } from "../../store/raft/index.ts";
-import type { StorageEvent } from "../../store/mvcc/index.ts";
+import type { PeerMessage } from "#store/member/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
+import type { StorageEvent } from "#store/mvcc/index.ts";
 import { checkLeases } from "./checkers/leases.ts";
 import { StoreModel } from "./checkers/store-model.ts";
 import { checkOperations } from "./checkers/operations.ts";

@@ -2,8 +2,8 @@
  * Simulated time: actions in the order of their times. Between two actions all promise callbacks run, so a run is one
  * sequence of turns that depends only on the seed.
  */
-import { assert } from "../../lib/base/index.ts";
-import type { Cancel } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
+import type { Cancel } from "#lib/base/index.ts";
 
 interface ScheduledAction {
   readonly atMs: number;

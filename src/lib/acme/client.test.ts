@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Clock } from "../base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import { AcmeClient, type AcmeError, type AccountKey, createAccountKey, thumbprintOf } from "./client.ts";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;

@@ -1,6 +1,6 @@
 /** One account of an ACME server (RFC 8555). */
-import type { Clock } from "../base/index.ts";
-import { sleep } from "../base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
+import { sleep } from "#lib/base/index.ts";
 
 export interface AcmeOptions {
   /** Address of the directory, e.g. `https://acme-v02.api.letsencrypt.org/directory`. */

@@ -2,7 +2,7 @@
  * The client's end of one gRPC connection, without I/O: the owner moves the bytes between it and the socket. When a
  * call fails, `RpcError.isUnsent` says whether the server cannot have seen it.
  */
-import { errorCodes, type Header, Http2Connection, type Http2Limits } from "../http/index.ts";
+import { errorCodes, type Header, Http2Connection, type Http2Limits } from "#lib/http/index.ts";
 import { framed, isOneMessage, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
 import type { Init, MessageType } from "./proto.ts";
 import { codeOf, decodeMessage, RpcError } from "./status.ts";

@@ -1,15 +1,15 @@
 /** Both ends of our gRPC, joined by a function; and each of them against grpc-js, over sockets. */
 import { afterAll, describe, expect, test } from "bun:test";
 import * as grpc from "@grpc/grpc-js";
-import { createSystemWorld } from "../base/edge.ts";
-import { createFakeWorld } from "../base/fake-world.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { ClientConnection } from "./client-connection.ts";
 import type { ClientMethod } from "./client-connection.ts";
-import { connectGrpc } from "./edge/connect.ts";
+import { connectGrpc } from "./sockets/connect.ts";
 import { framed } from "./message-buffer.ts";
 import { stream, unary } from "./method.ts";
 import type { Method, ServerCall } from "./method.ts";
-import { listenGrpc } from "./edge/listen.ts";
+import { listenGrpc } from "./sockets/listen.ts";
 import { bytes, int, message } from "./proto.ts";
 import type { MessageOf } from "./proto.ts";
 import { ServerConnection } from "./server-connection.ts";

@@ -1,9 +1,9 @@
 export type { CallEvents, ClientCall, ClientMethod } from "./client-connection.ts";
-export { callSocket } from "./edge/call-socket.ts";
-export { connectGrpc } from "./edge/connect.ts";
-export type { ClientTls, GrpcConnection } from "./edge/connect.ts";
-export { listenGrpc } from "./edge/listen.ts";
-export type { GrpcServer, GrpcServerOptions } from "./edge/listen.ts";
+export { callSocket } from "./sockets/call-socket.ts";
+export { connectGrpc } from "./sockets/connect.ts";
+export type { ClientTls, GrpcConnection } from "./sockets/connect.ts";
+export { listenGrpc } from "./sockets/listen.ts";
+export type { GrpcServer, GrpcServerOptions } from "./sockets/listen.ts";
 export { stream, unary } from "./method.ts";
 export type { Method, ServerCall, StreamHandler } from "./method.ts";
 export { bool, byteArrays, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "./proto.ts";

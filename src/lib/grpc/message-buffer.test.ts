@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { concatBytes } from "../base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import { framed, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
 
 test("however the bytes are cut, the same messages come out", () => {

@@ -1,6 +1,6 @@
 /** Splits a stream of bytes into gRPC messages. Each has a flag byte and four bytes of length in front. */
-import { concatBytes } from "../base/index.ts";
-import { uint32At } from "../http/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
+import { uint32At } from "#lib/http/index.ts";
 import { RpcError } from "./status.ts";
 
 export const messageHeadBytes = 5;

@@ -2,8 +2,8 @@
  * The server's end of one gRPC connection, without I/O. The owner passes received bytes to `receive` and writes
  * `output` to the socket when `onOutput` is called.
  */
-import type { Logger } from "../base/index.ts";
-import { errorCodes, type Header, Http2Connection, type Http2Error, type Http2Limits } from "../http/index.ts";
+import type { Logger } from "#lib/base/index.ts";
+import { errorCodes, type Header, Http2Connection, type Http2Error, type Http2Limits } from "#lib/http/index.ts";
 import { framed, isOneMessage, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
 import type { Method, ServerCall, StreamHandler, StreamMethod, UnaryMethod } from "./method.ts";
 import { ProtoError } from "./proto.ts";

@@ -2,7 +2,7 @@
  * What all clients of a process may hold together: connections, and bytes that they have not read. When there is too much of
  * either, the address that holds the most loses connections, so that one client cannot keep others out. Pure.
  */
-import { largestClient, networkOfClient } from "../base/index.ts";
+import { largestClient, networkOfClient } from "#lib/base/index.ts";
 
 export interface LimitedConnection {
   /** Of the client. */

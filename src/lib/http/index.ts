@@ -1,5 +1,5 @@
 export type { ClientLimits } from "./client-limits.ts";
-export { ClientPool, type Server } from "./edge/client-pool.ts";
+export { ClientPool, type Server } from "./sockets/client-pool.ts";
 export {
   createClientLimits,
   type HttpClient,
@@ -9,7 +9,7 @@ export {
   listenHttp,
   loadTlsContext,
   type TlsContext,
-} from "./edge/listen.ts";
+} from "./sockets/listen.ts";
 export { Http2Connection } from "./http2/connection.ts";
 export type { Http2Limits } from "./http2/limits.ts";
 export { uint32At } from "./http2/frames.ts";

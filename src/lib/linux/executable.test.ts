@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 import { assemble, type Call } from "./executable.ts";
 
 const emulators = { x64: "qemu-x86_64-static", arm64: "qemu-aarch64-static" };

@@ -3,7 +3,7 @@
  * bytes, the body mostly attributes of length, type and value. Numbers are in host order, which on every machine kubun
  * runs on is little-endian; nf_tables and conntrack put numbers in attributes big-endian.
  */
-import { assert } from "../base/index.ts";
+import { assert } from "#lib/base/index.ts";
 
 export const NLM_F = {
   request: 0x1,

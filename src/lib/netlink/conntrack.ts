@@ -1,5 +1,5 @@
 /** ctnetlink: lists and deletes connections that the kernel tracks. */
-import { formatIpBytes, type IpFamily } from "../base/index.ts";
+import { formatIpBytes, type IpFamily } from "#lib/base/index.ts";
 import { decodeAttributes, decodeU16be, decodeU32be, type Attributes } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";

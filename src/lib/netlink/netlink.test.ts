@@ -1,6 +1,6 @@
 /** rtnetlink and nf_tables against the kernel, in a namespace of the test's own. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { isRoot, TestNamespace } from "../../../test/netns/netns.ts";
+import { isRoot, TestNamespace } from "#test/netns/netns.ts";
 import {
   forgetConnections,
   isErrno,

@@ -4,7 +4,7 @@
  * the following ones. An expression that finds nothing (a failed comparison, a lookup without a hit) ends the rule, and
  * the chain goes on with the next one.
  */
-import { addressBits, bytesOfIp, type Cidr, type IpFamily, networkOf } from "../base/index.ts";
+import { addressBits, bytesOfIp, type Cidr, type IpFamily, networkOf } from "#lib/base/index.ts";
 import type { MessageWriter } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 

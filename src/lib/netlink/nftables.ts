@@ -2,7 +2,7 @@
  * nf_tables over raw netlink: batches that the kernel applies as one transaction or not at all, and a few queries.
  * Names are resolved inside of the transaction, so one batch may delete a table and create it again.
  */
-import type { IpFamily } from "../base/index.ts";
+import type { IpFamily } from "#lib/base/index.ts";
 import {
   decodeAttributes,
   decodeAcknowledgement,

@@ -1,7 +1,7 @@
 /**
  * rtnetlink (rtnetlink(7)): links, addresses, routes and neighbours of the network namespace the socket was made in.
  */
-import { addressBits, anyAddress, familyOf, formatIpBytes, hostCidr, ipBytes, type IpFamily } from "../base/index.ts";
+import { addressBits, anyAddress, familyOf, formatIpBytes, hostCidr, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { decodeAttributes, decodeString, decodeU32, NLM_F, type Message, type MessageWriter } from "./codec.ts";
 import { familyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";

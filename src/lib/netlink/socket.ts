@@ -1,7 +1,7 @@
 /** A netlink socket with synchronous requests. The kernel answers within the send, so no call waits long. */
 import { closeSync } from "node:fs";
-import { Arena, systemCall, SystemCallError } from "../linux/edge/index.ts";
-import { errnoName } from "../linux/index.ts";
+import { Arena, systemCall, SystemCallError } from "#lib/linux/io.ts";
+import { errnoName } from "#lib/linux/index.ts";
 import {
   decodeAcknowledgement,
   decodeMessages,

@@ -1,5 +1,5 @@
-/** Kernel settings below /proc/sys/net of the calling thread's network namespace. Edge file. */
-import type { IpFamily } from "../base/index.ts";
+/** Kernel settings below /proc/sys/net of the calling thread's network namespace. */
+import type { IpFamily } from "#lib/base/index.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 
 const path = (name: string): string => `/proc/sys/${name}`;

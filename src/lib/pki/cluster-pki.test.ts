@@ -4,7 +4,7 @@ import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createKey, isValidFor } from "./certificate.ts";
 import { loadOrCreateClusterPki, restoreAuthorityFiles } from "./cluster-pki.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const directory = testFolder();
 

@@ -6,7 +6,7 @@ import {
   SubjectAlternativeNameExtension,
   type JsonGeneralNames,
 } from "@peculiar/x509";
-import { readRequestedCertificate } from "../../api/index.ts";
+import { readRequestedCertificate } from "#api/index.ts";
 import { createAuthority } from "./certificate.ts";
 import { signCertificateRequest } from "./signing-request.ts";
 

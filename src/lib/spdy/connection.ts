@@ -5,7 +5,7 @@
  * A slow reader holds the peer back: nothing is read from the byte stream while a reader is too far behind
  * (ReceiveQueue), and a write waits until the byte stream has taken it.
  */
-import { type ByteStream, createByteReader } from "../base/index.ts";
+import { type ByteStream, createByteReader } from "#lib/base/index.ts";
 import {
   bodyLengthOf,
   decodeFrame,

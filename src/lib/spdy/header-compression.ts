@@ -4,7 +4,7 @@
  * streams only asynchronously.
  */
 import { Unzlib, Zlib } from "fflate";
-import { concatBytes } from "../base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import { spdyDictionary } from "./dictionary.ts";
 
 /** Translates the blocks of one direction, in the order of the stream. */

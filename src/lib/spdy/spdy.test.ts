@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import zlib from "node:zlib";
 import fc from "fast-check";
-import type { ByteStream } from "../base/index.ts";
+import type { ByteStream } from "#lib/base/index.ts";
 import { createCompressor, createDecompressor } from "./header-compression.ts";
 import { SpdyConnection } from "./connection.ts";
 import type { SpdyStream } from "./stream.ts";

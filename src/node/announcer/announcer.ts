@@ -2,10 +2,10 @@
  * Answers for the addresses of load balancers that this node announces, and for those of a node whose machine is gone.
  * The leader chooses the nodes, and writes them into the Service. `address.ts` has the rules.
  */
-import { announcersOf, keyOf, nodeAddressOf } from "../../api/index.ts";
-import { type Client, type Informer, resourceReferences } from "../../api/client/index.ts";
-import type { Node, Service } from "../../api/types/core.v1.ts";
-import { type Cancel, canonicalIp, familyOf, type IpFamily, type Logger, type World } from "../../lib/base/index.ts";
+import { announcersOf, keyOf, nodeAddressOf } from "#api/index.ts";
+import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import { type Cancel, canonicalIp, familyOf, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
 import { type AddressEvent, type AddressState, MachineWatch, nextState } from "./address.ts";
 import { announcement, answerTo, type NeighbourPacket, question } from "./packets.ts";
 

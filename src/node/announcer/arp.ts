@@ -1,5 +1,5 @@
 /** ARP for IPv4 over Ethernet (RFC 826), and announcements (RFC 5227). Pure. */
-import { formatIpBytes, ipBytes } from "../../lib/base/index.ts";
+import { formatIpBytes, ipBytes } from "#lib/base/index.ts";
 import type { NeighbourPacket, Party } from "./packets.ts";
 
 export const etherTypeArp = 0x0806;

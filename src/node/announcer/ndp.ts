@@ -1,5 +1,5 @@
 /** Neighbour solicitations and advertisements of IPv6 over Ethernet (RFC 4861), with their IPv6 header. Pure. */
-import { anyAddress, formatIpBytes, ipBytes } from "../../lib/base/index.ts";
+import { anyAddress, formatIpBytes, ipBytes } from "#lib/base/index.ts";
 import type { NeighbourPacket } from "./packets.ts";
 
 export const etherTypeIpv6 = 0x86dd;

@@ -1,5 +1,5 @@
 /** What announcers send and hear, in the terms of ARP. `arp.ts` and `ndp.ts` encode it for their IP family. Pure. */
-import { anyAddress, familyOf } from "../../lib/base/index.ts";
+import { anyAddress, familyOf } from "#lib/base/index.ts";
 
 export interface NeighbourPacket {
   readonly operation: "request" | "reply";

@@ -1,10 +1,10 @@
-import { cidrOf } from "../../lib/base/index.ts";
+import { cidrOf } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
-import type { Service } from "../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import { systemClock } from "../../lib/base/edge.ts";
-import { MemoryInformer } from "../../../test/netns/memory-informer.ts";
-import { notReady, service, slice } from "../../../test/netns/objects.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { systemClock } from "#lib/base/io.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { notReady, service, slice } from "#test/netns/objects.ts";
 import { resolveName } from "./answers.ts";
 import { recordTypes } from "./wire.ts";
 import { createLiveZone } from "./zone.ts";

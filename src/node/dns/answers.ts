@@ -15,9 +15,9 @@
  * NXDOMAIN. Both answers carry the SOA, so that resolvers may cache them. With `ndots:5` a pod asks for five names that
  * do not exist before the right one; those questions must not leave this machine.
  */
-import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "../../lib/base/index.ts";
-import type { Service } from "../../api/types/core.v1.ts";
-import type { Endpoint, EndpointSlice } from "../../api/types/discovery.v1.ts";
+import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { recordTypes, type Answer, type DnsRecord } from "./wire.ts";
 
 /** The data behind the answers. */

@@ -1,4 +1,4 @@
-import { isIp } from "../../lib/base/index.ts";
+import { isIp } from "#lib/base/index.ts";
 /** /etc/resolv.conf (resolv.conf(5)). Pure. */
 
 /** Name servers in order, without those in `skip`; at most three, as resolvers have it. */

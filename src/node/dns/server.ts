@@ -2,7 +2,7 @@
  * Answers DNS messages: cluster names at once, other names through the host's name servers. It has no sockets:
  * listeners pass messages and a function to reply.
  */
-import { cidrHas, type World } from "../../lib/base/index.ts";
+import { cidrHas, type World } from "#lib/base/index.ts";
 import { resolveName, reversedAddress } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
 import {

@@ -2,7 +2,7 @@
  * Codec for DNS messages (RFC 1035, 2782, 6891). It reads queries, and of answers the header, question and lifetimes;
  * it writes answers. Every lookup of every pod passes here, and this codec takes half the time of a general one. Pure.
  */
-import { ipBytes } from "../../lib/base/index.ts";
+import { ipBytes } from "#lib/base/index.ts";
 
 export const recordTypes = {
   A: 1,

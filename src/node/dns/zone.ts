@@ -1,8 +1,8 @@
 /** The cluster's zone, read from informers. */
-import { canonicalIp, type Cidr, type Clock } from "../../lib/base/index.ts";
-import type { Service } from "../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Informer } from "../../api/client/index.ts";
+import { canonicalIp, type Cidr, type Clock } from "#lib/base/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Informer } from "#api/client/index.ts";
 import { clusterIps, serviceNameLabel, type Zone } from "./answers.ts";
 
 export interface LiveZoneOptions {

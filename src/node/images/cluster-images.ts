@@ -1,10 +1,16 @@
 /** Tells the cluster about the images that are loaded on this node, and copies those of other nodes. */
-import { type ClusterImage, clusterImages, isReason } from "../../api/index.ts";
-import { type Client, compareResourceVersions, createInformer, type RunningInformer } from "../../api/client/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
-import { KeyedLock, within, type World } from "../../lib/base/index.ts";
-import { type BlobSource, fullName, type LoadOptions, type OwnImage, type OwnImages } from "../runtime/images/index.ts";
-import { type ImageService, RuntimeError } from "../runtime/index.ts";
+import { type ClusterImage, clusterImages, isReason } from "#api/index.ts";
+import { type Client, compareResourceVersions, createInformer, type RunningInformer } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { KeyedLock, within, type World } from "#lib/base/index.ts";
+import {
+  type BlobSource,
+  fullName,
+  type LoadOptions,
+  type OwnImage,
+  type OwnImages,
+} from "#node/runtime/images/index.ts";
+import { type ImageService, RuntimeError } from "#node/runtime/index.ts";
 import { type NameState, objectNameOf, type Peer, peersOf, stateOf } from "./plan.ts";
 
 export interface ClusterImagesOptions {

@@ -1,8 +1,8 @@
 /** Which image a name means on this node, and which nodes may have it. Pure. */
-import type { ClusterImage } from "../../api/index.ts";
-import type { Node } from "../../api/types/core.v1.ts";
-import { crc32 } from "../../lib/base/index.ts";
-import type { TaggedImage } from "../runtime/images/index.ts";
+import type { ClusterImage } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { crc32 } from "#lib/base/index.ts";
+import type { TaggedImage } from "#node/runtime/images/index.ts";
 
 /** `docker.io/library/web:1` → `docker-io-library-web-1-amd64-1a2b3c4d`. The checksum tells `a/b` from `a-b`. */
 export function objectNameOf(reference: string, architecture: string): string {

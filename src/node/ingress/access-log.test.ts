@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { AccessLog } from "./access-log.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 

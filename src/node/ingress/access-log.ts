@@ -1,5 +1,5 @@
 /** One line of JSON for each request. Requests never wait for the log: lines are lost while it is too slow. */
-import { type Cancel, joinHostPort, type World } from "../../lib/base/index.ts";
+import { type Cancel, joinHostPort, type World } from "#lib/base/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
 export interface AccessLogOutput {

@@ -1,9 +1,9 @@
 /** Answers to the challenges of ACME servers. The leader, which orders certificates, says what is needed at the IngressClass `kubun`. */
-import type { Informer } from "../../api/client/index.ts";
-import { challengeAnnotation, ownClassName, thumbprintAnnotation } from "../../api/routing/index.ts";
-import type { IngressClass } from "../../api/types/networking.v1.ts";
-import { challengePath } from "../../lib/acme/index.ts";
-import type { Logger } from "../../lib/base/index.ts";
+import type { Informer } from "#api/client/index.ts";
+import { challengeAnnotation, ownClassName, thumbprintAnnotation } from "#api/routing/index.ts";
+import type { IngressClass } from "#api/types/networking.v1.ts";
+import { challengePath } from "#lib/acme/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import type { Answer } from "./own-answers.ts";
 
 type Classes = Pick<Informer<IngressClass>, "get" | "subscribe">;

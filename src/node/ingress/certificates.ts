@@ -1,8 +1,8 @@
 /** The certificates of hosts, from Secrets of type `kubernetes.io/tls`. Only Secrets that a route names are watched. */
-import type { Secret } from "../../api/types/core.v1.ts";
-import { type Client, createInformer, resourceReferences, type RunningInformer } from "../../api/client/index.ts";
-import { type RouteCertificate, wildcardOf } from "../../api/routing/index.ts";
-import type { World } from "../../lib/base/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
+import { type RouteCertificate, wildcardOf } from "#api/routing/index.ts";
+import type { World } from "#lib/base/index.ts";
 
 export interface CertificateOptions<Context> {
   readonly world: World;

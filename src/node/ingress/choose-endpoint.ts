@@ -1,5 +1,5 @@
 /** Which endpoint serves a request. Pure, but for the random numbers that it is given. */
-import type { Backend } from "../proxy/index.ts";
+import type { Backend } from "#node/proxy/index.ts";
 
 export interface ChoiceOptions {
   /** Requests that an endpoint is working on. */

@@ -1,7 +1,7 @@
 /** The time limits of an exchange, with a clock of the test. */
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import type { BodyWriter, ResponseEvents } from "../../lib/http/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import type { BodyWriter, ResponseEvents } from "#lib/http/index.ts";
 import { Exchange } from "./exchange.ts";
 
 const nothing = (): void => undefined;

@@ -2,7 +2,7 @@
  * One request on its way through the proxy: forwarded to an endpoint, and once more to another one when the first has not
  * seen it. Both directions slow down to the slower side.
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import type {
   BodyEvents,
   BodyWriter,
@@ -12,8 +12,8 @@ import type {
   ResponseHead,
   Server,
   ServerStream,
-} from "../../lib/http/index.ts";
-import type { Backend } from "../proxy/index.ts";
+} from "#lib/http/index.ts";
+import type { Backend } from "#node/proxy/index.ts";
 import { type FailureStatus, tooLarge } from "./own-answers.ts";
 
 /** Sends a request to a server. Implemented by connections that are kept; see `lib/http`. */

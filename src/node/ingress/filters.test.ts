@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { mulberry32 } from "../../lib/base/index.ts";
-import type { PathChange, Route } from "../../api/routing/index.ts";
+import { mulberry32 } from "#lib/base/index.ts";
+import type { PathChange, Route } from "#api/routing/index.ts";
 import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
 
 const route = (path: string, change?: PathChange): Route => ({

@@ -1,6 +1,6 @@
 /** What a route changes of requests and responses. Pure. */
-import type { HeaderChange, PathChange, Redirect, Route, WeightedBackend } from "../../api/routing/index.ts";
-import type { Header, RequestHead } from "../../lib/http/index.ts";
+import type { HeaderChange, PathChange, Redirect, Route, WeightedBackend } from "#api/routing/index.ts";
+import type { Header, RequestHead } from "#lib/http/index.ts";
 import type { Answer } from "./own-answers.ts";
 import { hostOf } from "./request-target.ts";
 

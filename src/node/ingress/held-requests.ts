@@ -1,6 +1,6 @@
 /** Requests that wait until their Service has an endpoint, because an autoscaler is starting its first pod. */
-import type { Clock } from "../../lib/base/index.ts";
-import type { BodyEvents } from "../../lib/http/index.ts";
+import type { Clock } from "#lib/base/index.ts";
+import type { BodyEvents } from "#lib/http/index.ts";
 
 export interface HeldRequest {
   /** `namespace/name` */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { mulberry32 } from "../../lib/base/index.ts";
-import type { Backend } from "../proxy/index.ts";
+import { mulberry32 } from "#lib/base/index.ts";
+import type { Backend } from "#node/proxy/index.ts";
 import { chooseEndpoint, chooseForClient } from "./choose-endpoint.ts";
 import { hostOf, pathOf } from "./request-target.ts";
 

@@ -2,8 +2,8 @@
  * The HTTP proxy of one node: routes of all Ingresses, endpoints of their Services, and what happens to a request. The
  * tables change between two requests; exchanges that run are not affected.
  */
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Informer } from "../../api/client/index.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Informer } from "#api/client/index.ts";
 import {
   type Mirror,
   type Route,
@@ -13,11 +13,11 @@ import {
   type RoutingInformers,
   RoutingSource,
   TooMuchWorkError,
-} from "../../api/routing/index.ts";
-import { keyOf as objectKeyOf } from "../../api/index.ts";
-import type { Cancel, World } from "../../lib/base/index.ts";
-import type { BodyEvents, BodyWriter, Header, OnRequest, RequestHead, ServerStream } from "../../lib/http/index.ts";
-import { type Backend, endpointsOfPort, portOf, serviceOf } from "../proxy/index.ts";
+} from "#api/routing/index.ts";
+import { keyOf as objectKeyOf } from "#api/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { BodyEvents, BodyWriter, Header, OnRequest, RequestHead, ServerStream } from "#lib/http/index.ts";
+import { type Backend, endpointsOfPort, portOf, serviceOf } from "#node/proxy/index.ts";
 import { answerChallenge } from "./acme-answers.ts";
 import { chooseEndpoint, chooseForClient, fractionOf } from "./choose-endpoint.ts";
 import { Exchange, type Upstream } from "./exchange.ts";

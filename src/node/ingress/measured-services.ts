@@ -1,7 +1,7 @@
 /** What the proxy does for Services with a ServiceTraffic: it counts their requests, and gives a canary its share. */
-import type { Informer } from "../../api/client/index.ts";
-import type { ServiceTraffic, ServiceTrafficSpec } from "../../api/index.ts";
-import type { Backend, TrafficReporter } from "../proxy/index.ts";
+import type { Informer } from "#api/client/index.ts";
+import type { ServiceTraffic, ServiceTrafficSpec } from "#api/index.ts";
+import type { Backend, TrafficReporter } from "#node/proxy/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
 type NewPods = NonNullable<ServiceTrafficSpec["newPods"]>;

@@ -1,6 +1,6 @@
 /** Counts requests by the Ingress or route that has served them. Clients choose no label, so they cannot make series. Pure. */
-import { type Family, formatFamily, formatHistograms, formatLabels, Histogram } from "../../lib/base/index.ts";
-import type { ClientLimits } from "../../lib/http/index.ts";
+import { type Family, formatFamily, formatHistograms, formatLabels, Histogram } from "#lib/base/index.ts";
+import type { ClientLimits } from "#lib/http/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
 const boundsSeconds = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 60];

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { systemClock } from "../../lib/base/edge.ts";
-import type { BodyEvents, ResponseEvents } from "../../lib/http/index.ts";
+import { systemClock } from "#lib/base/io.ts";
+import type { BodyEvents, ResponseEvents } from "#lib/http/index.ts";
 import { startCopy, withCopies } from "./mirror.ts";
 
 /** Notes what it is told. `isFull` after `room` writes. */

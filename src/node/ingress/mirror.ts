@@ -1,6 +1,6 @@
 /** Copies of a request for other Services. The client notices nothing of them. */
-import type { World } from "../../lib/base/index.ts";
-import type { BodyEvents, BodyWriter, Header, RequestHead, Server } from "../../lib/http/index.ts";
+import type { World } from "#lib/base/index.ts";
+import type { BodyEvents, BodyWriter, Header, RequestHead, Server } from "#lib/http/index.ts";
 import type { Upstream } from "./exchange.ts";
 
 /** A copy is given up after this time. */

@@ -1,5 +1,5 @@
 /** What the proxy answers itself. Pure. */
-import type { Header, RequestHead } from "../../lib/http/index.ts";
+import type { Header, RequestHead } from "#lib/http/index.ts";
 
 export interface Answer {
   readonly status: number;

@@ -1,7 +1,7 @@
 /** Notes what happens to a request, for metrics and the access log. */
-import type { Clock } from "../../lib/base/index.ts";
-import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from "../../lib/http/index.ts";
-import type { Backend } from "../proxy/index.ts";
+import type { Clock } from "#lib/base/index.ts";
+import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
+import type { Backend } from "#node/proxy/index.ts";
 
 export interface RequestRecord {
   /** As the client has sent it. */

@@ -1,6 +1,6 @@
 /** Events of the kubelet about pods and their containers. */
-import type { Container, ObjectReference, Pod } from "../../api/types/core.v1.ts";
-import { type EventRecorder } from "../../api/client/index.ts";
+import type { Container, ObjectReference, Pod } from "#api/types/core.v1.ts";
+import { type EventRecorder } from "#api/client/index.ts";
 import { containersOf } from "./pod/pod-spec.ts";
 
 export interface KubeletEvents {

@@ -1,10 +1,10 @@
 /**
- * What the kubelet needs of its machine besides containers. edge/linux-host.ts is the real one, memory-host.ts the one
+ * What the kubelet needs of its machine besides containers. linux/linux-host.ts is the real one, memory-host.ts the one
  * for tests.
  */
 import type { FileSystemUsage, MachineUsage } from "./stats/machine-usage.ts";
 import type { StorageHost } from "./storage/storage-host.ts";
-import type { DiskSpace, DnsConfig, HugePages } from "../runtime/index.ts";
+import type { DiskSpace, DnsConfig, HugePages } from "#node/runtime/index.ts";
 
 export interface KubeletHost {
   readonly storage: StorageHost;

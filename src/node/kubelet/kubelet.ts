@@ -2,11 +2,11 @@
  * The kubelet: runs the containers of this node's pods as the API demands, and reports their status to the API. This
  * file joins the parts. What to do about a pod is decided in pod/plan.ts.
  */
-import { isMirrorPod, mirrorAnnotation } from "../../api/index.ts";
-import type { Node, Pod, Taint } from "../../api/types/core.v1.ts";
-import type { World } from "../../lib/base/index.ts";
-import { type Client, createEventRecorder, createInformer, resourceReferences } from "../../api/client/index.ts";
-import type { DnsConfig, Runtime } from "../runtime/index.ts";
+import { isMirrorPod, mirrorAnnotation } from "#api/index.ts";
+import type { Node, Pod, Taint } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { type Client, createEventRecorder, createInformer, resourceReferences } from "#api/client/index.ts";
+import type { DnsConfig, Runtime } from "#node/runtime/index.ts";
 import { createContainerStarter } from "./containers/container-start.ts";
 import { createPodLogs } from "./containers/pod-logs.ts";
 import { createImageManager, type SharedImages } from "./containers/images.ts";

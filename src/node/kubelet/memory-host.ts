@@ -1,7 +1,7 @@
 /** A machine in memory, for tests and simulated nodes. */
 import type { MachineUsage } from "./stats/machine-usage.ts";
 import type { Disk, NfsShare } from "./storage/storage-host.ts";
-import type { DiskSpace, DnsConfig } from "../runtime/index.ts";
+import type { DiskSpace, DnsConfig } from "#node/runtime/index.ts";
 import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeFile } from "./host.ts";
 
 export interface MemoryHost extends KubeletHost {

@@ -1,5 +1,5 @@
 /** The ports on which programs of the node listen, from the kernel's tables below `/proc/net`. Pure. */
-import { formatIpBytes, withoutMapping } from "../../lib/base/index.ts";
+import { formatIpBytes, withoutMapping } from "#lib/base/index.ts";
 
 export interface Listener {
   /** `0.0.0.0`: all IPv4 addresses. `::`: all addresses, usually of both families. */

@@ -1,5 +1,5 @@
 /** The addresses that follow from the pod CIDR of a node. Pure. */
-import { addressAt, type Cidr, ipBytes } from "../../lib/base/index.ts";
+import { addressAt, type Cidr, ipBytes } from "#lib/base/index.ts";
 
 /** The pods' gateway: the first address after the network's own. Never assigned to a pod. */
 export const gatewayOf = (podCidr: Cidr): string => addressAt(podCidr, 1);

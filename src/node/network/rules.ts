@@ -10,9 +10,9 @@ import {
   ipFamilies,
   type IpFamily,
   loopbackNetworks,
-} from "../../lib/base/index.ts";
-import { nft, NftBatch, type Element, type Expression } from "../../lib/netlink/index.ts";
-import type { Reservation } from "./edge/pool.ts";
+} from "#lib/base/index.ts";
+import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
+import type { Reservation } from "./pool.ts";
 import type { Listener } from "./listeners.ts";
 
 type PortMapping = Reservation["portMappings"][number];

@@ -1,7 +1,7 @@
 /** What a NetworkPolicy allows, in terms of sets that equal rules share. Pure. */
-import { formatSelector, type Selector, selectorFromLabelSelector } from "../../api/index.ts";
-import type { IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "../../api/types/networking.v1.ts";
-import { type IpFamily, parseCidr } from "../../lib/base/index.ts";
+import { formatSelector, type Selector, selectorFromLabelSelector } from "#api/index.ts";
+import type { IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "#api/types/networking.v1.ts";
+import { type IpFamily, parseCidr } from "#lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
 import { blockRange, portRange, type Ranges, unite, without } from "./ranges.ts";
 

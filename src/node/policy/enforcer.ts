@@ -1,17 +1,9 @@
 /** Follows the cluster while it has policies, and keeps the rules of this node's pods in line with it. */
-import { keyOf } from "../../api/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
-import { type Client, createInformer, type Informer, resourceReferences } from "../../api/client/index.ts";
-import type { NetworkPolicy } from "../../api/types/networking.v1.ts";
-import {
-  addressAt,
-  ApplyLoop,
-  canonicalIpsOf,
-  equalJson,
-  networkOf,
-  parseCidr,
-  type World,
-} from "../../lib/base/index.ts";
+import { keyOf } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { type Client, createInformer, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { NetworkPolicy } from "#api/types/networking.v1.ts";
+import { addressAt, ApplyLoop, canonicalIpsOf, equalJson, networkOf, parseCidr, type World } from "#lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
 import { podFactsOf, slimPod } from "./pod-facts.ts";
 import type { PolicyTable } from "./policy-table.ts";

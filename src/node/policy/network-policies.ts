@@ -2,7 +2,7 @@
  * Enforces the NetworkPolicies that concern this node's pods. While the cluster has no policy, this watches only for the
  * first one.
  */
-import { selectorFromLabelSelector, selectorMatches } from "../../api/index.ts";
+import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import {
   type Client,
   compareResourceVersions,
@@ -10,10 +10,10 @@ import {
   type EventRecorder,
   type Informer,
   resourceReferences,
-} from "../../api/client/index.ts";
-import type { Node, Pod } from "../../api/types/core.v1.ts";
-import type { NetworkPolicy } from "../../api/types/networking.v1.ts";
-import { within, type World } from "../../lib/base/index.ts";
+} from "#api/client/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { NetworkPolicy } from "#api/types/networking.v1.ts";
+import { within, type World } from "#lib/base/index.ts";
 import { Enforcer } from "./enforcer.ts";
 import type { PolicyTable } from "./policy-table.ts";
 

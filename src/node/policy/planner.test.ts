@@ -4,16 +4,16 @@
  */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { selectorFromLabelSelector, selectorMatches } from "../../api/index.ts";
-import type { Pod } from "../../api/types/core.v1.ts";
+import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type {
   IPBlock,
   NetworkPolicy,
   NetworkPolicyPeer,
   NetworkPolicyPort,
   PolicyType,
-} from "../../api/types/networking.v1.ts";
-import { canonicalIpsOf, cidrContains, type IpFamily, parseCidr, parseIp } from "../../lib/base/index.ts";
+} from "#api/types/networking.v1.ts";
+import { canonicalIpsOf, cidrContains, type IpFamily, parseCidr, parseIp } from "#lib/base/index.ts";
 import { type Direction, directions } from "./allowances.ts";
 import { podFactsOf } from "./pod-facts.ts";
 import {

@@ -6,9 +6,9 @@
  * Pods that the same policies select share a chain, and rules with the same peers or ports share a set. Chains never
  * change: a changed policy gets new ones.
  */
-import { type Labels, selectorMatches } from "../../api/index.ts";
-import type { NetworkPolicy } from "../../api/types/networking.v1.ts";
-import { equalJson, type IpFamily } from "../../lib/base/index.ts";
+import { type Labels, selectorMatches } from "#api/index.ts";
+import type { NetworkPolicy } from "#api/types/networking.v1.ts";
+import { equalJson, type IpFamily } from "#lib/base/index.ts";
 import {
   type Allowance,
   type CompiledPolicy,

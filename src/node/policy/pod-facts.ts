@@ -1,7 +1,7 @@
 /** What policies need to know of a pod. Pure. */
-import { type Labels, keyOf } from "../../api/index.ts";
-import type { Container, Pod } from "../../api/types/core.v1.ts";
-import { canonicalIpsOf, type IpFamily } from "../../lib/base/index.ts";
+import { type Labels, keyOf } from "#api/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import { canonicalIpsOf, type IpFamily } from "#lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
 
 export interface PodFacts {

@@ -1,4 +1,4 @@
-import type { IpFamily } from "../../lib/base/index.ts";
+import type { IpFamily } from "#lib/base/index.ts";
 import type { RuleChange } from "./planner.ts";
 
 /** Puts the rules in force. */

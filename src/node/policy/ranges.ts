@@ -1,5 +1,5 @@
 /** Sets of numbers as ranges: addresses of IP blocks, and ports. Pure. */
-import { type Cidr, cidrSize, networkOf } from "../../lib/base/index.ts";
+import { type Cidr, cidrSize, networkOf } from "#lib/base/index.ts";
 import { protocolNumbers, type Protocol } from "./protocol.ts";
 
 /** Both ends belong to it. */

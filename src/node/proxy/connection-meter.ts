@@ -1,5 +1,5 @@
 /** Counts the connections to the addresses of Services with a ServiceTraffic, by counters in the kernel. */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { TrafficReporter } from "./traffic-reporter.ts";
 

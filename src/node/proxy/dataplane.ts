@@ -1,5 +1,5 @@
 /** The interface that puts Service rules in force. Implementations: nftables, iptables, userspace. */
-import type { IpFamily } from "../../lib/base/index.ts";
+import type { IpFamily } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { FrontendChange } from "./rule-table.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { notReady, service, slice, testNode } from "../../../test/netns/objects.ts";
-import { createSystemWorld } from "../../lib/base/edge.ts";
-import { HealthCheckPorts } from "./edge/index.ts";
+import { notReady, service, slice, testNode } from "#test/netns/objects.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { HealthCheckPorts } from "./io.ts";
 import { healthCheckOf } from "./health-check.ts";
 
 const spec = { type: "LoadBalancer", externalTrafficPolicy: "Local", healthCheckNodePort: 30100 } as const;

@@ -2,9 +2,9 @@
  * What load balancers learn at the health check port of a Service with policy `Local`: whether this node has endpoints.
  * Pure.
  */
-import { familiesOf } from "../../api/index.ts";
-import type { Service } from "../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
+import { familiesOf } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 
 export interface HealthCheck {
   readonly port: number;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import type { IpFamily } from "../../lib/base/index.ts";
-import type { Service } from "../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import { notReady, service, slice, terminating, testNode, type TestEndpoint } from "../../../test/netns/objects.ts";
+import type { IpFamily } from "#lib/base/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { notReady, service, slice, terminating, testNode, type TestEndpoint } from "#test/netns/objects.ts";
 import { endpointsMax, planService, type Target } from "./plan.ts";
 
 const options = { family: "IPv4" as const, nodeName: testNode, servedAddresses: new Set(["10.43.0.10"]) };

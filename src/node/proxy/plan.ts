@@ -10,10 +10,10 @@
  *   policy Local:   the same among the endpoints on this node; none there means drop, so that a load balancer or client
  *                   tries another node; none anywhere means reject, so that it fails at once
  */
-import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "../../lib/base/index.ts";
-import { familiesOf } from "../../api/index.ts";
-import type { Endpoint, EndpointHints, EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { LoadBalancerIngress, Service, ServicePort } from "../../api/types/core.v1.ts";
+import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } from "#lib/base/index.ts";
+import { familiesOf } from "#api/index.ts";
+import type { Endpoint, EndpointHints, EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { LoadBalancerIngress, Service, ServicePort } from "#api/types/core.v1.ts";
 
 export type Protocol = "TCP" | "UDP" | "SCTP";
 

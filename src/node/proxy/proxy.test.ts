@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { MemoryInformer } from "../../../test/netns/memory-informer.ts";
-import { service, slice, testNode } from "../../../test/netns/objects.ts";
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Node, Service } from "../../api/types/core.v1.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { service, slice, testNode } from "#test/netns/objects.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { createProxy } from "./proxy.ts";
 

@@ -6,11 +6,11 @@
  * (later only when changes come faster than they can be applied). One transaction carries the whole change, so the new
  * endpoint is in force at the moment the old one is removed. Existing connections go on.
  */
-import type { EndpointSlice } from "../../api/types/discovery.v1.ts";
-import type { Node, Service } from "../../api/types/core.v1.ts";
-import { keyOf, type ServiceTraffic } from "../../api/index.ts";
-import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "../../lib/base/index.ts";
-import type { Informer, InformerChange } from "../../api/client/index.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import { keyOf, type ServiceTraffic } from "#api/index.ts";
+import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
+import type { Informer, InformerChange } from "#api/client/index.ts";
 import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";

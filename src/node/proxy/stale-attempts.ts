@@ -3,7 +3,7 @@
  * same dead machine for two minutes, and also the next connection from the same port. Once it has forgotten them, they reach
  * another endpoint.
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import type { Dataplane } from "./dataplane.ts";
 import type { FrontendChange } from "./rule-table.ts";
 import { endpointKeys } from "./rules/udp-flows.ts";

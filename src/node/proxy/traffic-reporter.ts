@@ -2,7 +2,7 @@
  * Tells the controllers what a proxy has counted, for the Services that have a ServiceTraffic. The first request after a
  * silence is reported at once, because an autoscaler may have to start a pod for it.
  */
-import type { Client } from "../../api/client/index.ts";
+import type { Client } from "#api/client/index.ts";
 import {
   formatMicroTime,
   noTraffic,
@@ -12,8 +12,8 @@ import {
   type TrafficCounts,
   type TrafficReport,
   trafficReportMs,
-} from "../../api/index.ts";
-import type { Cancel, World } from "../../lib/base/index.ts";
+} from "#api/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 
 export interface TrafficReporterOptions {
   readonly world: World;

@@ -2,7 +2,7 @@
 
 /** `agent shim <directory> <run directory>` */
 export async function runShim(argv: readonly string[]): Promise<void> {
-  const { runShim: run } = await import("./embedded/edge/shim/shim.ts");
+  const { runShim: run } = await import("./embedded/shim/shim.ts");
   await run(argv);
 }
 
@@ -11,11 +11,11 @@ export async function runInit(argv: readonly string[]): Promise<void> {
   const [what, ...rest] = argv;
   switch (what) {
     case "unpack": {
-      const { runUnpack } = await import("./images/edge/unpack.ts");
+      const { runUnpack } = await import("./images/unpack.ts");
       return runUnpack(rest);
     }
     case "cni": {
-      const { runCniPlugin } = await import("./cri/edge/cni-plugin.ts");
+      const { runCniPlugin } = await import("./cri/cni-plugin.ts");
       return runCniPlugin(rest);
     }
     default:

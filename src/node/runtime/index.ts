@@ -1,4 +1,4 @@
-/** What runs anywhere. Runtimes that need a Linux machine or a daemon are in `edge/index.ts`. */
+/** What runs anywhere. Runtimes that need a Linux machine or a daemon are in `io.ts`. */
 export * from "./types.ts";
 export type { ContainerScript, ExecAnswer, PullScript, SimulatedRuntimeOptions } from "./simulated/scripts.ts";
 export { createSimulatedRuntime, type SimulatedRuntime } from "./simulated/simulated-runtime.ts";

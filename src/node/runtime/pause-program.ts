@@ -2,7 +2,7 @@
  * A static program that only sleeps, and so keeps the namespaces of a sandbox alive. As process 1 of a PID namespace
  * that the containers share, it ignores SIGCHLD, so that the kernel reaps orphans. Pure.
  */
-import { type Architecture, assemble, type Call, SIGCHLD } from "../../lib/linux/index.ts";
+import { type Architecture, assemble, type Call, SIGCHLD } from "#lib/linux/index.ts";
 
 /** `struct sigaction` with handler SIG_IGN (1) and nothing else. */
 const ignoreAction = Uint8Array.of(1, ...new Uint8Array(31));

@@ -5,7 +5,7 @@
  * Every mutating call is idempotent, because the kubelet may repeat it after a crash. For unknown ids, calls that stop
  * or remove succeed, and all others reject with RuntimeError `NotFound`.
  */
-import type { ByteStream } from "../../lib/base/index.ts";
+import type { ByteStream } from "#lib/base/index.ts";
 import type { SandboxUsage } from "./usage/types.ts";
 
 export type { ByteStream };

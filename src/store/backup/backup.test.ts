@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld, mulberry32 } from "../../lib/base/fake-world.ts";
-import { createSha256, planSnapshot, type RandomAccess } from "../etcd/index.ts";
-import { Replica, Store } from "../mvcc/index.ts";
+import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
+import { createSha256, planSnapshot, type RandomAccess } from "#store/etcd/index.ts";
+import { Replica, Store } from "#store/mvcc/index.ts";
 import { BackupError, backupName, backupNames, contentsForNewCluster, planBackup, readBackup } from "./backup.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);

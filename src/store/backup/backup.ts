@@ -3,11 +3,11 @@
  * what a new cluster needs besides the keys: the CA keys and node.json. So a backup contains all secrets of the
  * cluster.
  */
-import { formats } from "../../lib/base/index.ts";
-import { PackedFormat } from "../../lib/pack/index.ts";
-import { BoltError, planSnapshot, readContents, readSnapshotFile } from "../etcd/index.ts";
-import type { BoltFile, RandomAccess } from "../etcd/index.ts";
-import type { KeyValue, LeaseReader, Storage } from "../mvcc/index.ts";
+import { formats } from "#lib/base/index.ts";
+import { PackedFormat } from "#lib/pack/index.ts";
+import { BoltError, planSnapshot, readContents, readSnapshotFile } from "#store/etcd/index.ts";
+import type { BoltFile, RandomAccess } from "#store/etcd/index.ts";
+import type { KeyValue, LeaseReader, Storage } from "#store/mvcc/index.ts";
 
 export interface BackupInfo {
   /** Version of the file. Files of version 1 can still be read. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { backupName } from "./backup.ts";
-import type { BackupLocation } from "./edge/location.ts";
+import type { BackupLocation } from "./location.ts";
 import { startSchedule } from "./schedule.ts";
 
 const hourMs = 3_600_000;

@@ -1,7 +1,7 @@
 /** Scheduled backups. Old backups are deleted when there are more than `keep`. */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import { backupName, backupNames } from "./backup.ts";
-import type { BackupLocation } from "./edge/location.ts";
+import type { BackupLocation } from "./location.ts";
 
 export interface ScheduleOptions {
   readonly world: Pick<World, "clock" | "log">;

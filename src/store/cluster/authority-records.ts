@@ -2,7 +2,7 @@
  * The certificates of the cluster's nodes, and the replacement of authorities. All of it is public, except the keys, which
  * are encrypted for their servers.
  */
-import type { Storage } from "../mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { decodeRecord } from "./records.ts";
 
 /** `service-account` is the key of ServiceAccount tokens. It has no certificate, so its public key takes that place. */

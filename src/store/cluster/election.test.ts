@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld, type FakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
 import {
   createMemoryStorage,
   txnAsLeader,
@@ -7,7 +7,7 @@ import {
   type LeaderKey,
   type MemoryStorage,
   type TxnRequest,
-} from "../mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import { leaderKeyName, type LeaderCallbacks, LeaseElection, TermElection } from "./election.ts";
 
 /** Records the calls; `leaderKey` is that of the last election. */

@@ -5,9 +5,9 @@
  *   TermElection    for servers with their own Raft: Raft has elected a leader already, and its term orders the writes
  *   LeaseElection   for an external etcd: the leader holds the key with a lease, and etcd deletes the key when the lease ends
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
-import { StorageError } from "../mvcc/index.ts";
-import type { Compare, LeaderKey, Op, Storage, StorageErrorType, TxnRequest, TxnResponse } from "../mvcc/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { Compare, LeaderKey, Op, Storage, StorageErrorType, TxnRequest, TxnResponse } from "#store/mvcc/index.ts";
 
 export interface LeaderCallbacks {
   /**

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import { createMemoryStorage } from "../mvcc/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { JoinRefusal, JoinService, type JoinOptions } from "./join.ts";
 import type { JoinRequest } from "./protocol.ts";
 import { encodeRecord, readNodes } from "./records.ts";

@@ -3,8 +3,8 @@
  * certificates. The record of the node is written before the answer is sent. A node that did not receive its answer can
  * ask again.
  */
-import { isLoopbackIp, type World } from "../../lib/base/index.ts";
-import type { Storage } from "../mvcc/index.ts";
+import { isLoopbackIp, type World } from "#lib/base/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import type { ClusterSettings, JoinAnswer, JoinRequest, ServerAddress } from "./protocol.ts";
 import { serversWanted } from "./promotion-plan.ts";
 import {

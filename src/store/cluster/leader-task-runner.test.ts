@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { LeaderTaskRunner } from "./leader-task-runner.ts";
 
 const leaderKey = (modRevision: number) => ({ key: "/leader", modRevision });

@@ -1,6 +1,6 @@
 /** Starts the leader tasks when this server becomes the leader, and stops them when it is the leader no longer. */
-import { sleep, type World } from "../../lib/base/index.ts";
-import type { LeaderKey } from "../mvcc/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { LeaderCallbacks } from "./election.ts";
 
 export interface LeaderTaskRunnerOptions {

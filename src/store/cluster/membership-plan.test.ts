@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { mulberry32 } from "../../lib/base/fake-world.ts";
+import { mulberry32 } from "#lib/base/fake-world.ts";
 import { planMembership, votersWanted, type MembershipInput, type ServerState } from "./membership-plan.ts";
 
 const server = (memberId: number, more: Partial<ServerState> = {}): ServerState => ({

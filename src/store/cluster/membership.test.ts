@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import { createMemoryStorage } from "../mvcc/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { MembershipReconciler } from "./membership.ts";
 import { type NodeRecord, putNode } from "./records.ts";
 

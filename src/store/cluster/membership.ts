@@ -2,8 +2,8 @@
  * Changes the Raft membership until it is what the records of the servers ask for. A leader task. membership-plan.ts
  * decides each step, promotion-plan.ts which worker becomes a server.
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
-import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "../mvcc/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "#store/mvcc/index.ts";
 import { planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
 import { workersToPromote } from "./promotion-plan.ts";
 import {

@@ -3,8 +3,8 @@
  * The leader writes its request to the store, and each other server writes its answers there. A server without a quorum
  * sees no request, so its view does not count.
  */
-import { type Cancel, sleep, type World } from "../../lib/base/index.ts";
-import { type LeaderKey, type Storage, txnAsLeader, type WatchHandle } from "../mvcc/index.ts";
+import { type Cancel, sleep, type World } from "#lib/base/index.ts";
+import { type LeaderKey, type Storage, txnAsLeader, type WatchHandle } from "#store/mvcc/index.ts";
 import { decodeRecord, encodeRecord, readNodes } from "./records.ts";
 
 export interface ProbeTarget {

@@ -1,5 +1,5 @@
 /** Requests between nodes, below `/kubun/v1/` on the port of the API server. */
-import type { IpFamily } from "../../lib/base/index.ts";
+import type { IpFamily } from "#lib/base/index.ts";
 import type { AuthorityName, Succession } from "./authority-records.ts";
 import type { NodeRecord, WorkerKeys } from "./records.ts";
 import type { TokenRole } from "./token.ts";

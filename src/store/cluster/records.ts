@@ -2,8 +2,8 @@
  * One record for each node of the cluster, below `/kubun/nodes/`. The record of a server says which part it has in
  * Raft; membership.ts changes the Raft configuration accordingly.
  */
-import { type Random, refuseNewerFormat } from "../../lib/base/index.ts";
-import type { KeyValue, Storage } from "../mvcc/index.ts";
+import { type Random, refuseNewerFormat } from "#lib/base/index.ts";
+import type { KeyValue, Storage } from "#store/mvcc/index.ts";
 import type { TokenRole } from "./token.ts";
 
 export interface NodeRecord {

@@ -3,7 +3,7 @@
  * joining node verifies the cluster before it sends the secret. The store keeps only a hash of the secret, so reading
  * the store is not enough to join.
  */
-import { isFromFuture, type Random } from "../../lib/base/index.ts";
+import { isFromFuture, type Random } from "#lib/base/index.ts";
 
 /**
  * A `server` gets a replica of the store and the CA keys, so a token for servers gives the rights of an administrator.

@@ -1,8 +1,8 @@
 /** Converts requests and responses between the types of the store and those of etcd's protocol. */
-import type { Init } from "../../lib/grpc/index.ts";
-import { RpcError } from "../../lib/grpc/index.ts";
-import { unreachable } from "../../lib/base/index.ts";
-import type { Compare, KeyValue, Op, OpResponse, RangeRequest, StorageEvent, TxnRequest } from "../mvcc/index.ts";
+import type { Init } from "#lib/grpc/index.ts";
+import { RpcError } from "#lib/grpc/index.ts";
+import { unreachable } from "#lib/base/index.ts";
+import type { Compare, KeyValue, Op, OpResponse, RangeRequest, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
 import { compareResults, compareTargets, eventTypes } from "./messages.ts";
 import type {
   RequestOp,

@@ -1,8 +1,8 @@
 /** The errors of etcd's API and their counterparts in `StorageError`. Clients tell them apart by their texts. */
-import { RpcError } from "../../lib/grpc/index.ts";
-import type { Code } from "../../lib/grpc/index.ts";
-import { StorageError } from "../mvcc/index.ts";
-import type { StorageErrorType } from "../mvcc/index.ts";
+import { RpcError } from "#lib/grpc/index.ts";
+import type { Code } from "#lib/grpc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { StorageErrorType } from "#store/mvcc/index.ts";
 
 const known = {
   emptyKey: ["InvalidArgument", "etcdserver: key is not provided"],

@@ -2,8 +2,8 @@
  * The messages of etcd's v3 API: names and numbers as its clients know them. Identifiers are exact, other numbers may
  * be rounded.
  */
-import { bool, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "../../lib/grpc/index.ts";
-import type { Init, MessageOf, MessageType } from "../../lib/grpc/index.ts";
+import { bool, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "#lib/grpc/index.ts";
+import type { Init, MessageOf, MessageType } from "#lib/grpc/index.ts";
 
 export const ResponseHeader = message({ clusterId: id(1), memberId: id(2), revision: int(3), raftTerm: int(4) });
 export type ResponseHeader = MessageOf<typeof ResponseHeader>;

@@ -9,7 +9,7 @@ import type {
   PastRangeResponse,
   PastVersion,
   PointInTime,
-} from "../mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import type { Change, ResolvedMoment } from "./archive/archive.ts";
 
 export interface ArchiveClient {

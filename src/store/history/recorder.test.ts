@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import { createMemoryStorage, type Storage } from "../mvcc/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
 import { Archive } from "./archive/archive.ts";
 import { HistoryRecorder } from "./recorder.ts";
 import type { ArchiveClient } from "./archive-client.ts";

@@ -8,7 +8,7 @@
  *        └─after a────┘ file or store fails
  *          pause
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import {
   PastError,
   type Moment,
@@ -21,7 +21,7 @@ import {
   type StorageError,
   type StorageEvent,
   type WatchHandle,
-} from "../mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import type { Change } from "./archive/archive.ts";
 import type { ArchiveClient } from "./archive-client.ts";
 import { estimateTimeOfChange } from "./time-estimate.ts";

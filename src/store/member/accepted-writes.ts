@@ -1,5 +1,5 @@
 /** Which commands a member accepts while its disk is full. Pure. */
-import type { Command, Op } from "../mvcc/index.ts";
+import type { Command, Op } from "#store/mvcc/index.ts";
 import type { AcceptedWrites } from "./consensus/log-writer.ts";
 
 export function isAccepted(command: Command, accepted: AcceptedWrites): boolean {

@@ -1,5 +1,5 @@
 /** Binary encoding: variable-length integers, byte strings, and strings with one byte per character. */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 
 /** A buffer that grows. `take` returns a copy; the result of `view` is valid until the next write. */
 export class ByteWriter {

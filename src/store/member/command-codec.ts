@@ -2,8 +2,8 @@
  * Commands and key-values as bytes, version 1. When the meaning of a command changes, it gets a new number, so that old
  * logs stay readable. A bit of the preceding byte says whether an optional field is present.
  */
-import { unreachable } from "../../lib/base/index.ts";
-import type { Command, Compare, KeyValue, Op, StorageEvent, TxnRequest } from "../mvcc/index.ts";
+import { unreachable } from "#lib/base/index.ts";
+import type { Command, Compare, KeyValue, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
 import { ByteReader, ByteWriter, FormatError } from "./bytes.ts";
 
 const commandTypes = ["txn", "leaseGrant", "leaseRevoke", "compact"] as const;

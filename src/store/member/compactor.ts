@@ -5,7 +5,7 @@
  * compacts to the newest record that is old enough. While nothing is written, no timer runs. With every policy, half of
  * the history is compacted when it needs too much memory.
  */
-import type { Cancel, Clock } from "../../lib/base/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 
 export type CompactionPolicy =
   | { readonly type: "age"; readonly keepMs: number }

@@ -1,10 +1,10 @@
 /** An open member: answers requests, applies committed entries, makes and installs snapshots, fails as a whole. */
-import { AssertionError, unreachable } from "../../lib/base/index.ts";
-import type { LagHistogram } from "../../lib/base/index.ts";
-import { isMembershipOf } from "../raft/index.ts";
-import type { Configuration, Loss, MemberId, Membership, SnapshotMeta } from "../raft/index.ts";
-import { Replica, StorageError, Store } from "../mvcc/index.ts";
-import type { ApplyResult, Command, LeaseReader, Storage } from "../mvcc/index.ts";
+import { AssertionError, unreachable } from "#lib/base/index.ts";
+import type { LagHistogram } from "#lib/base/index.ts";
+import { isMembershipOf } from "#store/raft/index.ts";
+import type { Configuration, Loss, MemberId, Membership, SnapshotMeta } from "#store/raft/index.ts";
+import { Replica, StorageError, Store } from "#store/mvcc/index.ts";
+import type { ApplyResult, Command, LeaseReader, Storage } from "#store/mvcc/index.ts";
 import { isAccepted } from "./accepted-writes.ts";
 import { decodeCommand, encodeCommand } from "./command-codec.ts";
 import { Compactor, compactionPolicyDefault } from "./compactor.ts";

@@ -1,9 +1,9 @@
 /** A member alone on a full disk: what it accepts, and how it recovers. */
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../../test/conformance/storage/harness.ts";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
-import type { World } from "../../lib/base/index.ts";
-import type { Compare, Op, TxnRequest } from "../mvcc/index.ts";
+import { seededRandom } from "#test/conformance/storage/harness.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import type { World } from "#lib/base/index.ts";
+import type { Compare, Op, TxnRequest } from "#store/mvcc/index.ts";
 import { isAccepted } from "./accepted-writes.ts";
 import { type DiskOperation, type Fault, FaultyDisk } from "./log/faulty-disk.ts";
 import { openMember } from "./open-member.ts";

@@ -1,6 +1,6 @@
 /** Requests that this member sends to the leader, for what only the leader knows. */
-import type { Cancel, Clock } from "../../lib/base/index.ts";
-import { StorageError } from "../mvcc/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 
 interface PendingRequest<Answer> {
   readonly resolve: (answer: Answer) => void;

@@ -1,19 +1,12 @@
 import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
-import {
-  createTestWorld,
-  errorOf,
-  put,
-  Recorder,
-  seededRandom,
-  write,
-} from "../../../test/conformance/storage/harness.ts";
+import { createTestWorld, errorOf, put, Recorder, seededRandom, write } from "#test/conformance/storage/harness.ts";
 import { Compactor } from "./compactor.ts";
 import { FaultyDisk } from "./log/faulty-disk.ts";
-import { createFileDisk } from "./edge/file-disk.ts";
+import { createFileDisk } from "./log/file-disk.ts";
 import { openMember } from "./open-member.ts";
 import type { Member, MemberOptions } from "./member.ts";
-import { testFolder } from "../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const members: Member[] = [];
 afterEach(async () => {
@@ -118,7 +111,7 @@ test("only one process can open a directory", async () => {
   const directory = testFolder();
   const lockFile = join(directory, "lock");
   const script = `
-    import { createFileDisk } from ${JSON.stringify(join(import.meta.dir, "edge/file-disk.ts"))};
+    import { createFileDisk } from ${JSON.stringify(join(import.meta.dir, "log/file-disk.ts"))};
     try {
       await createFileDisk().lock(${JSON.stringify(lockFile)});
       console.log("locked");

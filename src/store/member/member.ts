@@ -6,9 +6,9 @@
  * Every acknowledged write is in the logs of a quorum or in a snapshot. A restart loads the snapshot and applies the entries
  * after it. open-member.ts makes a member.
  */
-import type { LagHistogram, World } from "../../lib/base/index.ts";
-import type { Configuration, FollowerStatus, MemberId, Membership } from "../raft/index.ts";
-import type { LeaseReader, Storage } from "../mvcc/index.ts";
+import type { LagHistogram, World } from "#lib/base/index.ts";
+import type { Configuration, FollowerStatus, MemberId, Membership } from "#store/raft/index.ts";
+import type { LeaseReader, Storage } from "#store/mvcc/index.ts";
 import type { CompactionPolicy } from "./compactor.ts";
 import type { ConsensusHost } from "./consensus/consensus-host.ts";
 import type { Disk } from "./log/disk.ts";
@@ -37,7 +37,7 @@ export interface MemberOptions {
   /** The transport to other members. Without it, the member stays alone. */
   readonly peers?: PeerTransport;
   /**
-   * A consensus on another thread (edge/consensus-thread.ts). It then has its own `peers`, `segmentSizeBytes`,
+   * A consensus on another thread (thread/consensus-thread.ts). It then has its own `peers`, `segmentSizeBytes`,
    * `reserveBytes` and `onCrashPoint`.
    */
   readonly consensus?: ConsensusHost;

@@ -1,4 +1,4 @@
-import type { ChangeRefusal } from "../raft/index.ts";
+import type { ChangeRefusal } from "#store/raft/index.ts";
 
 /** A change of the membership was refused; nothing changed. */
 export class MembershipError extends Error {

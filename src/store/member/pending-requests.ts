@@ -1,6 +1,6 @@
 /** Requests to the member that wait for the consensus. */
-import { StorageError } from "../mvcc/index.ts";
-import type { ApplyResult, Command } from "../mvcc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { ApplyResult, Command } from "#store/mvcc/index.ts";
 
 /** Limits of the proposals that wait for the log. Further ones are dropped. */
 const proposalsMax = 32_768;

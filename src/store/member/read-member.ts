@@ -1,8 +1,8 @@
 /** Reads the state from the directory of a stopped member, for when its cluster has no quorum any more. */
-import type { World } from "../../lib/base/index.ts";
-import { members } from "../raft/index.ts";
-import type { MemberId } from "../raft/index.ts";
-import { Store } from "../mvcc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { members } from "#store/raft/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
+import { Store } from "#store/mvcc/index.ts";
 import { decodeCommand } from "./command-codec.ts";
 import type { Disk } from "./log/disk.ts";
 import { unseal } from "./consensus/envelope.ts";

@@ -1,7 +1,7 @@
 /** Creates the directory of a member from the contents of a backup. The member is the only one of a new cluster. */
-import type { World } from "../../lib/base/index.ts";
-import { Store } from "../mvcc/index.ts";
-import type { KeyValue } from "../mvcc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { Store } from "#store/mvcc/index.ts";
+import type { KeyValue } from "#store/mvcc/index.ts";
 import type { Disk } from "./log/disk.ts";
 import type { Identity } from "./log/identity.ts";
 import { randomIdentity, randomSeedFrom } from "./log/identity.ts";

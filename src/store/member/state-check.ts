@@ -3,7 +3,7 @@
  * leader. When a majority of the voters has the same digest, members with another one are told. They stop, because they
  * would serve wrong data.
  */
-import type { MemberId } from "../raft/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
 
 export interface StateCheckOptions {
   readonly memberId: MemberId;

@@ -1,4 +1,4 @@
-import { unreachable } from "../../lib/base/index.ts";
+import { unreachable } from "#lib/base/index.ts";
 import type { Compare, KeyValue } from "./storage.ts";
 
 /** Whether a comparison holds for one key; `kv` is undefined when the key does not exist. */

@@ -6,7 +6,7 @@
  * Members of different versions may compare digests. When the computation changes, peer-codec.ts and snapshot-format.ts
  * of the member need new names for them.
  */
-import { crc32 } from "../../lib/base/index.ts";
+import { crc32 } from "#lib/base/index.ts";
 import type { KeyValue } from "./storage.ts";
 
 /** Sums stay below this, so that the sum of two of them is exact. */

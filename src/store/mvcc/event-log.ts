@@ -2,7 +2,7 @@
  * The events of every revision since the last compaction. Revisions are contiguous (a command that changes nothing makes
  * none), so the position of a revision is its distance from the first one kept.
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import type { StorageEvent } from "./storage.ts";
 
 /** Most revisions have one event. It is stored without an array, which saves memory and garbage collection. */

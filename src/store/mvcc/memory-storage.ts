@@ -1,4 +1,4 @@
-import type { World } from "../../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import type { ApplyResult, Command } from "./command.ts";
 import { Replica } from "./replica.ts";
 import type { Storage } from "./storage.ts";

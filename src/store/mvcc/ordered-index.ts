@@ -2,7 +2,7 @@
  * Items in key order, in a list of sorted chunks. An insert moves at most one chunk. A range is two binary searches and
  * array reads. Counting an interval adds the lengths of chunks.
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 
 const chunkSizeMax = 512;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { ApplyResult, Command } from "./command.ts";
 import { Replica } from "./replica.ts";
 import { StorageError } from "./storage.ts";

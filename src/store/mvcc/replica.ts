@@ -3,7 +3,7 @@
  * through `apply`; the owner decides what is between them: a log, a quorum, or nothing. Timers for leases, progress and
  * background work run only while they are needed.
  */
-import type { Cancel, World } from "../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import type { ApplyResult, Command } from "./command.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { checkTxn } from "./request.ts";

@@ -9,7 +9,7 @@
  *   head {mod 5, create 5, version 1}, older [{mod 2, version 1}, {mod 3, version 2}, tombstone {mod 4}].
  * compact(3) removes mod 2; compact(4) removes mod 3 and the tombstone; compact(5) changes nothing more.
  */
-import { assert, Table, unreachable } from "../../lib/base/index.ts";
+import { assert, Table, unreachable } from "#lib/base/index.ts";
 import type { ApplyResult, Command } from "./command.ts";
 import { compareHolds } from "./compare.ts";
 import { addDigest, digestOfKeyValue, digestOfNumbers, removeDigest } from "./digest.ts";

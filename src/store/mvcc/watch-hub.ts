@@ -7,7 +7,7 @@
  * the past. It reads history in limited steps whenever `catchUp` is called, so that a long replay does not delay other work.
  * Each watch sees every revision at most once and in order, because both paths advance its `next` revision.
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import { contains, intervalOf } from "./interval.ts";
 import type { Interval } from "./interval.ts";
 import { StorageError } from "./storage.ts";

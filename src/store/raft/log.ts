@@ -10,7 +10,7 @@
  * Invariants: dropped ≤ applied ≤ committed ≤ last; dropped ≤ stable ≤ last. A committed entry is never replaced. The
  * configuration in force is that of the newest entry that has one, so truncating the log rolls a change back.
  */
-import { assert } from "../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import type { Configuration, Entry } from "./messages.ts";
 
 export interface Position {

@@ -7,7 +7,7 @@
  *   2. if there is `persist`: make its snapshot, entries and hard state durable, then send its messages, then call
  *      `advance`. Until then `ready` returns no other `persist`, so that later proposals gather in one batch.
  */
-import { assert, unreachable } from "../../lib/base/index.ts";
+import { assert, unreachable } from "#lib/base/index.ts";
 import {
   campaign,
   handleVote,

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { Cluster } from "../../e2e/harness.ts";
 import type { LoggedEvent } from "../../integration/apiserver/audit-harness.ts";
 import { eventually } from "../../support/eventually.ts";

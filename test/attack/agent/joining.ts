@@ -1,15 +1,9 @@
 /** Joins a cluster by hand, as an attacker would, who sends what no agent sends. */
 import { X509Certificate } from "node:crypto";
-import { joinAnswerFormat } from "../../../src/app/membership/cluster-call.ts";
-import { kubernetesVersion } from "../../../src/app/version.ts";
-import { createKey, keyProof } from "../../../src/lib/pki/index.ts";
-import {
-  clusterPaths,
-  type JoinRequest,
-  joinText,
-  parseToken,
-  workerCertificates,
-} from "../../../src/store/cluster/index.ts";
+import { joinAnswerFormat } from "#app/membership/cluster-call.ts";
+import { kubernetesVersion } from "#app/version.ts";
+import { createKey, keyProof } from "#lib/pki/index.ts";
+import { clusterPaths, type JoinRequest, joinText, parseToken, workerCertificates } from "#store/cluster/index.ts";
 import type { AttackedCluster } from "./attacked-cluster.ts";
 
 /** A node that has joined: its certificates by path, and the key of all of them. */

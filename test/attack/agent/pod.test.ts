@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { RouteSocket } from "../../../src/lib/netlink/index.ts";
+import { RouteSocket } from "#lib/netlink/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { buildSelf, busyboxImage, importBusybox, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";

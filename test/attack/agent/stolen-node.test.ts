@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { issueCertificate, keyProof } from "../../../src/lib/pki/index.ts";
-import { clusterPaths, renewalText } from "../../../src/store/cluster/index.ts";
-import { peerCertificate } from "../../../src/store/member/index.ts";
-import { PeerFrameQueue } from "../../../src/store/member/peers/peer-frame.ts";
+import { issueCertificate, keyProof } from "#lib/pki/index.ts";
+import { clusterPaths, renewalText } from "#store/cluster/index.ts";
+import { peerCertificate } from "#store/member/index.ts";
+import { PeerFrameQueue } from "#store/member/peers/peer-frame.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { newKeyAndRequest } from "../../support/certificate-request.ts";
 import { eventually } from "../../support/eventually.ts";

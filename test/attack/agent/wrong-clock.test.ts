@@ -1,6 +1,6 @@
 /** Machines whose clocks are wrong at the first start, or are set while they run. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { cachedTool } from "../../../scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { buildSelf, busyboxImage, importBusybox, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";

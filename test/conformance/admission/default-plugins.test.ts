@@ -1,8 +1,8 @@
 /** The admission plugins that are on by default, compared with those of upstream's newest minor release. */
 import { expect, test } from "bun:test";
-import { enabledPlugins } from "../../../src/apiserver/admission/enabled-plugins.ts";
-import { allPlugins } from "../../../src/apiserver/admission/index.ts";
-import type { PluginContext } from "../../../src/apiserver/admission/plugin.ts";
+import { enabledPlugins } from "#apiserver/admission/enabled-plugins.ts";
+import { allPlugins } from "#apiserver/admission/index.ts";
+import type { PluginContext } from "#apiserver/admission/plugin.ts";
 import upstream from "../../testdata/upstream.json";
 
 /** On by default upstream and not a plugin here, with the reason. */

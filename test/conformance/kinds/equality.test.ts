@@ -2,15 +2,10 @@
  * `semanticallyEqual` has lists of field names where zero or empty equals a missing field. Compares them with the type data.
  */
 import { expect, test } from "bun:test";
-import { resources } from "../../../src/api/index.ts";
-import {
-  fieldsWhereZeroCounts,
-  mapFields,
-  plainStructFields,
-  semanticallyEqual,
-} from "../../../src/api/meta/equality.ts";
-import { typeOf } from "../../../src/api/schema/index.ts";
-import type { Field, Type } from "../../../src/api/schema/index.ts";
+import { resources } from "#api/index.ts";
+import { fieldsWhereZeroCounts, mapFields, plainStructFields, semanticallyEqual } from "#api/meta/equality.ts";
+import { typeOf } from "#api/schema/index.ts";
+import type { Field, Type } from "#api/schema/index.ts";
 
 const fields = collectFields();
 

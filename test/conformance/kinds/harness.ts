@@ -1,11 +1,6 @@
 /** Applies the defaults, validation and columns of a kind to an object, in the same order as the API server. */
-import {
-  formatFieldError,
-  validateForCreate,
-  validateForStatusUpdate,
-  validateForUpdate,
-} from "../../../src/api/index.ts";
-import type { KubeObject, ResourceDefinition } from "../../../src/api/index.ts";
+import { formatFieldError, validateForCreate, validateForStatusUpdate, validateForUpdate } from "#api/index.ts";
+import type { KubeObject, ResourceDefinition } from "#api/index.ts";
 
 export const nowMs = Date.UTC(2026, 10, 22, 10, 0, 0);
 const context = { nowMs, username: "tester", groups: ["testers"] };

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { KindCheck } from "./harness.ts";
 import type { Loose } from "./harness.ts";
-import { pods } from "../../../src/api/kinds/core/v1/pod.ts";
+import { pods } from "#api/kinds/core/v1/pod.ts";
 
 export const label =
   "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";

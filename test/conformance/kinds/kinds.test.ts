@@ -1,8 +1,8 @@
 /** Rules for all kinds. */
 import { describe, expect, test } from "bun:test";
-import { findResource, resources, selectableFieldNames, typeOfKind } from "../../../src/api/index.ts";
-import type { KubeObject } from "../../../src/api/index.ts";
-import { typeOf } from "../../../src/api/schema/index.ts";
+import { findResource, resources, selectableFieldNames, typeOfKind } from "#api/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { typeOf } from "#api/schema/index.ts";
 import { nowMs } from "./harness.ts";
 
 const empty = (): KubeObject => ({ metadata: {} });

@@ -1,6 +1,6 @@
 /** Creates, changes and deletes an object of each kind in a running API server. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { encodeBody, groupVersion, selectableFieldNames } from "../../../src/api/index.ts";
+import { encodeBody, groupVersion, selectableFieldNames } from "#api/index.ts";
 import { jsonPatch, mergePatch, strategicPatch } from "../../integration/apiserver/fixtures.ts";
 import { startServer, type Answer, type TestServer } from "../../integration/apiserver/harness.ts";
 import type { Loose } from "./harness.ts";

@@ -1,5 +1,5 @@
 /** Stands in for the agent's binary in runtime tests: only its hidden commands. */
-import { runInit, runShim } from "../../../src/node/runtime/entry.ts";
+import { runInit, runShim } from "#node/runtime/entry.ts";
 
 const [command, ...rest] = process.argv.slice(2);
 

@@ -14,7 +14,7 @@ import {
   type Runtime,
   RuntimeError,
   type SandboxConfig,
-} from "../../../src/node/runtime/index.ts";
+} from "#node/runtime/index.ts";
 import { type Check, checkPodFeatures } from "./pod-features.ts";
 
 export interface RuntimeHarness {

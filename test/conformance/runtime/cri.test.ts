@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ensureTool } from "../../../scripts/tools.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createCriRuntime, destroyCriRuntime } from "../../../src/node/runtime/edge/index.ts";
+import { ensureTool } from "#scripts/tools.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createCriRuntime, destroyCriRuntime } from "#node/runtime/io.ts";
 import { Containerd } from "../../support/containerd.ts";
 import { eventually } from "../../support/eventually.ts";
 import { collectLog, containerConfig, finish, rejection, runtimeContract } from "./contract.ts";

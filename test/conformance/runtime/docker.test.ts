@@ -1,8 +1,8 @@
 /** Runs with `scripts/with-docker.sh`, or against the daemon that DOCKER_HOST names. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createDockerRuntime, destroyDockerRuntime } from "../../../src/node/runtime/edge/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createDockerRuntime, destroyDockerRuntime } from "#node/runtime/io.ts";
 import { runtimeContract } from "./contract.ts";
 import { createLoopbackNetwork, testImage } from "./embedded-harness.ts";
 import { containersObstacle, createBusyboxRoot } from "./packages.ts";

@@ -1,14 +1,10 @@
 /** Makes embedded runtimes for tests, and sees to it that nothing of them is left. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { mount, unmount } from "../../../src/lib/linux/edge/index.ts";
-import type { PodNetwork } from "../../../src/node/network/index.ts";
-import {
-  createEmbeddedRuntime,
-  destroyEmbeddedRuntime,
-  type EmbeddedRuntime,
-} from "../../../src/node/runtime/edge/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { mount, unmount } from "#lib/linux/io.ts";
+import type { PodNetwork } from "#node/network/index.ts";
+import { createEmbeddedRuntime, destroyEmbeddedRuntime, type EmbeddedRuntime } from "#node/runtime/io.ts";
 import { createBusyboxRoot } from "./packages.ts";
 
 export const testImage = "kubun.test/busybox:latest";

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { CgroupResources, Runtime } from "../../../src/node/runtime/index.ts";
+import type { CgroupResources, Runtime } from "#node/runtime/index.ts";
 import { collectLog, containerStatus, type Context, finish, followUntil, rejection, untilExited } from "./contract.ts";
 
 export type Check = (title: string, kind: "any" | "real", body: (context: Context) => Promise<void>) => void;

@@ -1,5 +1,5 @@
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createSimulatedRuntime } from "../../../src/node/runtime/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createSimulatedRuntime } from "#node/runtime/index.ts";
 import { runtimeContract } from "./contract.ts";
 
 const image = "kubun.test/busybox:latest";

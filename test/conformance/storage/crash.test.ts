@@ -3,9 +3,9 @@
  * must find every acknowledged write, only complete transactions, and the same history for watches.
  */
 import { describe, expect, test } from "bun:test";
-import { DamageError, FaultyDisk, openMember } from "../../../src/store/member/index.ts";
-import type { Fault, Member, MemberOptions } from "../../../src/store/member/index.ts";
-import type { Storage } from "../../../src/store/mvcc/index.ts";
+import { DamageError, FaultyDisk, openMember } from "#store/member/index.ts";
+import type { Fault, Member, MemberOptions } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { createTestWorld, errorOf, put, Recorder, remove, seededRandom, show, write } from "./harness.ts";
 
 const directory = "data";

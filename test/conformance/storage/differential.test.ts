@@ -1,10 +1,10 @@
 /** Random commands to the store and to the reference, which must give the same answers. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { decodeCommand, encodeCommand } from "../../../src/store/member/command-codec.ts";
-import { Store, StorageError } from "../../../src/store/mvcc/index.ts";
-import type { ApplyResult, Command, Compare, Op, StorageEvent, TxnRequest } from "../../../src/store/mvcc/index.ts";
-import { checkTxn } from "../../../src/store/mvcc/request.ts";
+import { decodeCommand, encodeCommand } from "#store/member/command-codec.ts";
+import { Store, StorageError } from "#store/mvcc/index.ts";
+import type { ApplyResult, Command, Compare, Op, StorageEvent, TxnRequest } from "#store/mvcc/index.ts";
+import { checkTxn } from "#store/mvcc/request.ts";
 import { ModelStore } from "../../model/store.ts";
 import { bytes } from "./harness.ts";
 

@@ -3,9 +3,9 @@
  * own server in this process.
  */
 import { setDefaultTimeout, test } from "bun:test";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createEtcdStorage, serveEtcd } from "../../../src/store/etcd/index.ts";
-import { createMemoryStorage } from "../../../src/store/mvcc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { etcdStatus } from "../../etcd/status.ts";
 import { EtcdProcess, toolOrReason } from "../../etcd/etcd-process.ts";
 import { createTestWorld } from "./harness.ts";

@@ -1,7 +1,7 @@
 /** What the storage suite needs of an implementation, and short functions for tests. */
-import type { Cancel, Clock, Logger, World } from "../../../src/lib/base/index.ts";
-import { mulberry32 } from "../../../src/lib/base/fake-world.ts";
-import { StorageError } from "../../../src/store/mvcc/index.ts";
+import type { Cancel, Clock, Logger, World } from "#lib/base/index.ts";
+import { mulberry32 } from "#lib/base/fake-world.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import type {
   KeyValue,
   Op,
@@ -11,7 +11,7 @@ import type {
   TxnResponse,
   WatchHandle,
   WatchRequest,
-} from "../../../src/store/mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 
 export interface StorageHarness extends AsyncDisposable {
   readonly storage: Storage;

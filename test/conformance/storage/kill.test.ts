@@ -1,7 +1,7 @@
 /** A real process on a real disk is killed while it works. Everything that it acknowledged must exist afterwards. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { createFileDisk, openMember } from "../../../src/store/member/index.ts";
+import { createFileDisk, openMember } from "#store/member/index.ts";
 import { createTestWorld, text } from "./harness.ts";
 import { testFolder } from "../../support/test-folder.ts";
 

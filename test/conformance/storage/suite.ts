@@ -1,6 +1,6 @@
 /** The behaviour of every `Storage`. Each case gets an empty one. */
 import { describe, expect, test } from "bun:test";
-import type { Compare } from "../../../src/store/mvcc/index.ts";
+import type { Compare } from "#store/mvcc/index.ts";
 import { bytes, contents, errorOf, put, Recorder, remove, show, text, write } from "./harness.ts";
 import type { StorageHarness } from "./harness.ts";
 

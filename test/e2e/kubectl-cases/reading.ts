@@ -1,5 +1,5 @@
 /** Discovery, explain, get in all its formats, describe, events. */
-import { kubernetesRelease } from "../../../src/api/index.ts";
+import { kubernetesRelease } from "#api/index.ts";
 import { expect } from "bun:test";
 import type { KubectlCase } from "../kubectl-client.ts";
 import { busyboxImage } from "../images.ts";

@@ -1,5 +1,5 @@
 /** Large objects of every kind, made from its type: each list and each map in turn gets many elements. */
-import { type Field, type StructType, type Type, typeOf } from "../../../src/api/index.ts";
+import { type Field, type StructType, type Type, typeOf } from "#api/index.ts";
 import type { KindSample } from "../../conformance/kinds/samples/sample.ts";
 import { withType } from "../../conformance/kinds/samples/sample.ts";
 import type { Loose } from "../objects.ts";

@@ -1,6 +1,6 @@
 /** Inputs that grow, by the part of the server that reads them. To add one, add a member. */
-import { environmentOf } from "../../../src/node/kubelet/containers/environment.ts";
-import { createWebSocket, encodeFrame } from "../../../src/lib/base/index.ts";
+import { environmentOf } from "#node/kubelet/containers/environment.ts";
+import { createWebSocket, encodeFrame } from "#lib/base/index.ts";
 import { configMap, deployment, pod, service } from "../../integration/apiserver/fixtures.ts";
 import type { TestServer } from "../../integration/apiserver/harness.ts";
 import type { Work } from "./growth.ts";

@@ -5,7 +5,7 @@
  *   FUZZ_TIME= bun test test/fuzz/time         of all kinds (some minutes)
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { typeOf } from "../../../src/api/index.ts";
+import { typeOf } from "#api/index.ts";
 import { samples } from "../../conformance/kinds/samples/index.ts";
 import type { KindSample } from "../../conformance/kinds/samples/sample.ts";
 import { serviceAccount } from "../../integration/apiserver/fixtures.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { parseCidr } from "../../../src/lib/base/index.ts";
+import { parseCidr } from "#lib/base/index.ts";
 import {
   configMap,
   configMaps,

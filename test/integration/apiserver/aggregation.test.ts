@@ -1,8 +1,8 @@
 /** The aggregation layer in front of a second process that serves an API group. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { Listener } from "../../../src/apiserver/index.ts";
-import type { APIService } from "../../../src/api/types/apiregistration.v1.ts";
-import { createAuthority } from "../../../src/lib/pki/index.ts";
+import type { Listener } from "#apiserver/index.ts";
+import type { APIService } from "#api/types/apiregistration.v1.ts";
+import { createAuthority } from "#lib/pki/index.ts";
 import { type ExtensionProcess, startExtension } from "../../extension/process.ts";
 import { issue, listenLocally, testPki } from "./certificates.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";

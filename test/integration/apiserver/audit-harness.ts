@@ -1,9 +1,9 @@
 /** An API server whose audit log is kept in memory. */
-import { AuditLog } from "../../../src/apiserver/audit/audit-log.ts";
-import { defaultPolicy } from "../../../src/apiserver/audit/default-policy.ts";
-import type { Policy } from "../../../src/apiserver/audit/policy.ts";
-import type { ApiServerOptions } from "../../../src/apiserver/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { AuditLog } from "#apiserver/audit/audit-log.ts";
+import { defaultPolicy } from "#apiserver/audit/default-policy.ts";
+import type { Policy } from "#apiserver/audit/policy.ts";
+import type { ApiServerOptions } from "#apiserver/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any

@@ -1,8 +1,8 @@
 /** The audit log of an API server, as its clients cause it. */
 import { describe, expect, test } from "bun:test";
-import type { Policy } from "../../../src/apiserver/audit/policy.ts";
-import { openAuditLog, type UserInfo } from "../../../src/apiserver/index.ts";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
+import type { Policy } from "#apiserver/audit/policy.ts";
+import { openAuditLog, type UserInfo } from "#apiserver/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type LoggedEvent, startAudited, summary } from "./audit-harness.ts";
 import { configMap, configMaps, deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer } from "./harness.ts";

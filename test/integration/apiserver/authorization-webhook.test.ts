@@ -1,7 +1,7 @@
 /** Authorization by webhooks, and what still works when they fail. */
 import { describe, expect, test } from "bun:test";
-import { type AccessSettings, type AccessWebhook, defaultAccess } from "../../../src/apiserver/access-settings.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import { type AccessSettings, type AccessWebhook, defaultAccess } from "#apiserver/access-settings.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { configMap, configMaps, mergePatch } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { type Review, type ReviewWebhook, startReviewWebhook } from "./review-webhook.ts";

@@ -1,6 +1,6 @@
 /** Certificates for tests, made once per process. */
-import { listen, type Listener, type ListenOptions } from "../../../src/apiserver/index.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../../src/lib/pki/index.ts";
+import { listen, type Listener, type ListenOptions } from "#apiserver/index.ts";
+import { createAuthority, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import type { TestServer } from "./harness.ts";
 
 const nowMs = Date.now();

@@ -1,6 +1,6 @@
 /** Admission plugins that have a configuration, or are off by default. */
 import { expect, test } from "bun:test";
-import type { PluginConfiguration } from "../../../src/apiserver/admission/plugin.ts";
+import type { PluginConfiguration } from "#apiserver/admission/plugin.ts";
 import { startAudited } from "./audit-harness.ts";
 import { deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";

@@ -1,6 +1,6 @@
 /** Bearer tokens that are no JWTs, and requests without credentials. */
 import { describe, expect, test } from "bun:test";
-import { type AccessSettings, defaultAccess } from "../../../src/apiserver/access-settings.ts";
+import { type AccessSettings, defaultAccess } from "#apiserver/access-settings.ts";
 import { configMap, configMaps } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { startReviewWebhook } from "./review-webhook.ts";

@@ -1,6 +1,6 @@
 /** Admission of ResourceClaims and ResourceSlices, as far as the conformance suite of kinds does not check it. */
 import { describe, expect, test } from "bun:test";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { mergePatch } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 

@@ -1,7 +1,7 @@
 /** Failures of the store and other faults, as clients see them. */
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld, mulberry32 } from "../../../src/lib/base/fake-world.ts";
-import { createMemoryStorage, StorageError } from "../../../src/store/mvcc/index.ts";
+import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
+import { createMemoryStorage, StorageError } from "#store/mvcc/index.ts";
 import { configMap, configMaps, mergePatch } from "./fixtures.ts";
 import { faulty } from "./faulty-storage.ts";
 import { startServer } from "./harness.ts";

@@ -1,6 +1,6 @@
 /** A store with faults that a test chooses. */
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createMemoryStorage, StorageError, type MemoryStorage, type Storage } from "../../../src/store/mvcc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createMemoryStorage, StorageError, type MemoryStorage, type Storage } from "#store/mvcc/index.ts";
 
 interface OpenWatch {
   /** Ends the watch, as a store does after compaction. */

@@ -1,10 +1,10 @@
 /** An API server with a store in memory, for tests that send requests like clients. */
 import { generateKeyPairSync } from "node:crypto";
-import { resources } from "../../../src/api/index.ts";
-import type { Clock, World } from "../../../src/lib/base/index.ts";
-import { createSystemWorld, systemClock } from "../../../src/lib/base/edge.ts";
-import { createMemoryStorage, type MemoryStorage } from "../../../src/store/mvcc/index.ts";
-import { createApiServer, type ApiServer, type ApiServerOptions, type UserInfo } from "../../../src/apiserver/index.ts";
+import { resources } from "#api/index.ts";
+import type { Clock, World } from "#lib/base/index.ts";
+import { createSystemWorld, systemClock } from "#lib/base/io.ts";
+import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
+import { createApiServer, type ApiServer, type ApiServerOptions, type UserInfo } from "#apiserver/index.ts";
 
 export const admin: UserInfo = { username: "kubernetes-admin", groups: ["system:masters"] };
 

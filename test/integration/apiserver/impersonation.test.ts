@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const whoami = "/apis/authentication.k8s.io/v1/selfsubjectreviews";

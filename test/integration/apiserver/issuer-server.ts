@@ -1,6 +1,6 @@
 /** An OpenID Connect issuer on loopback, with real HTTPS. */
 import { exportJWK, generateKeyPair, type JWK, type JWTPayload, SignJWT } from "jose";
-import type { JwtIssuer } from "../../../src/apiserver/authn/jwt/issuer.ts";
+import type { JwtIssuer } from "#apiserver/authn/jwt/issuer.ts";
 import { testPki } from "./certificates.ts";
 
 export interface SigningKey {

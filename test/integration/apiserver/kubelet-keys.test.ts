@@ -1,6 +1,6 @@
 /** Certificates that kubelets got by CertificateSigningRequests end with their keys, not with their time. */
 import { expect, test } from "bun:test";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { newKeyAndRequest, type RequestOptions, type Subject } from "../../support/certificate-request.ts";
 import { startServer, type TestServer } from "./harness.ts";
 

@@ -1,8 +1,8 @@
 /** Logs and exec through the API server to a fake kubelet, with TLS on both connections. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Server } from "bun";
-import { createKubeletConnector, type Listener } from "../../../src/apiserver/index.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../../src/lib/pki/index.ts";
+import { createKubeletConnector, type Listener } from "#apiserver/index.ts";
+import { createAuthority, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { listenLocally, testPki, type TestPki } from "./certificates.ts";
 import { pod, pods, serviceAccount } from "./fixtures.ts";
 import { readAnswer, startServer, type TestServer } from "./harness.ts";

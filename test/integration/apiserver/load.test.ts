@@ -1,10 +1,10 @@
 /** Flow control, time limits and the end of the server, as clients see them. */
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createMemoryStorage, type MemoryStorage } from "../../../src/store/mvcc/index.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
-import type { World } from "../../../src/lib/base/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { configMap, configMaps, mergePatch } from "./fixtures.ts";
 import { startServer, type Answer, type TestServer } from "./harness.ts";
 

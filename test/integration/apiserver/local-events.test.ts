@@ -1,12 +1,12 @@
 /** Clients in the process of the API server: they share the objects of events and lists. */
 import { expect, test } from "bun:test";
-import type { ApiError } from "../../../src/api/index.ts";
-import { createClient, resourceReferences, type WatchEvent } from "../../../src/api/client/index.ts";
-import type { ConfigMap } from "../../../src/api/types/core.v1.ts";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
+import type { ApiError } from "#api/index.ts";
+import { createClient, resourceReferences, type WatchEvent } from "#api/client/index.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
 import { configMap, configMaps, mergePatch } from "./fixtures.ts";
-import { createLocalClient } from "../../../src/api/client/edge.ts";
+import { createLocalClient } from "#api/client/io.ts";
 import { faulty } from "./faulty-storage.ts";
 import { admin, startServer } from "./harness.ts";
 

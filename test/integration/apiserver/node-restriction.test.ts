@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 

@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
 import { exportSPKI, importJWK } from "jose";
-import { type AccessSettings, defaultAccess } from "../../../src/apiserver/access-settings.ts";
-import type { JwtIssuer } from "../../../src/apiserver/authn/jwt/issuer.ts";
-import { allAlgorithms } from "../../../src/apiserver/authn/jwt/signature.ts";
+import { type AccessSettings, defaultAccess } from "#apiserver/access-settings.ts";
+import type { JwtIssuer } from "#apiserver/authn/jwt/issuer.ts";
+import { allAlgorithms } from "#apiserver/authn/jwt/signature.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type IssuerServer, newKey, seconds, startIssuer } from "./issuer-server.ts";
 

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { HistoryRecorder, openArchive } from "../../../src/store/history/index.ts";
-import { createMemoryStorage, type MemoryStorage } from "../../../src/store/mvcc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { HistoryRecorder, openArchive } from "#store/history/index.ts";
+import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
 import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { testFolder } from "../../support/test-folder.ts";

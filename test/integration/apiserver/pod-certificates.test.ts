@@ -1,7 +1,7 @@
 /** Who may request and issue certificates of pods, and publish trust bundles. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import type { PodCertificateRequest, PodCertificateRequestSpec } from "../../../src/api/types/certificates.v1.ts";
-import { createKeyRequest } from "../../../src/lib/pki/index.ts";
+import type { PodCertificateRequest, PodCertificateRequestSpec } from "#api/types/certificates.v1.ts";
+import { createKeyRequest } from "#lib/pki/index.ts";
 import { denied, issued, signerName } from "../../support/pod-signer.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { startServer, type TestServer } from "./harness.ts";

@@ -1,7 +1,7 @@
 /** Pods of one template: clients must not notice whether the template cache (decision 0029) is on. */
 import { beforeAll, describe, expect, test } from "bun:test";
-import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
 import { mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 

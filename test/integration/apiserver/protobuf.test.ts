@@ -1,6 +1,6 @@
 /** Protobuf responses, decoded and compared with JSON responses. Upstream's samples test the decoder. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { decodeBody, type KubeObject } from "../../../src/api/index.ts";
+import { decodeBody, type KubeObject } from "#api/index.ts";
 import { configMap, configMaps, deployment, deployments, pod, pods, serviceAccount } from "./fixtures.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 

@@ -1,5 +1,5 @@
 /** A server on loopback that answers reviews of tokens and of access, with real HTTPS. */
-import type { ReviewServer } from "../../../src/apiserver/access-settings.ts";
+import type { ReviewServer } from "#apiserver/access-settings.ts";
 import { testPki } from "./certificates.ts";
 
 // Tests read reviews of several kinds.

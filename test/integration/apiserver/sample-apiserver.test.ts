@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { builtSampleApiServer } from "../../../scripts/sample-apiserver.ts";
-import { cachedTool } from "../../../scripts/tools.ts";
-import type { Listener } from "../../../src/apiserver/index.ts";
-import { createAuthority, issueCertificate } from "../../../src/lib/pki/index.ts";
+import { builtSampleApiServer } from "#scripts/sample-apiserver.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import type { Listener } from "#apiserver/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { issue, listenLocally, testPki } from "./certificates.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";

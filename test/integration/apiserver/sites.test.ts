@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
-import { openSite, writeSite } from "../../../src/lib/sites/edge.ts";
+import { openSite, writeSite } from "#lib/sites/io.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { startServer, type TestServer } from "./harness.ts";
 

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { NodeConfig } from "../../../src/app/config/node-config.ts";
-import { admissionSettings } from "../../../src/app/parts/admission.ts";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
+import type { NodeConfig } from "#app/config/node-config.ts";
+import { admissionSettings } from "#app/parts/admission.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { configMap, configMaps, pod, pods, serviceAccount } from "./fixtures.ts";

@@ -1,6 +1,6 @@
 /** The key of ServiceAccount tokens can be replaced while the server runs. */
 import { expect, test } from "bun:test";
-import { createKey } from "../../../src/lib/pki/index.ts";
+import { createKey } from "#lib/pki/index.ts";
 import { startServer } from "./harness.ts";
 
 test("tokens of the former key are valid as long as it is trusted, and never longer", async () => {

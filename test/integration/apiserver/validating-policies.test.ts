@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { startAudited } from "./audit-harness.ts";
 import { configMap, configMaps, deployment, deployments, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
-import type { JSONSchemaProps } from "../../../src/api/types/apiextensions.v1.ts";
+import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import { define, definition, startCustomCluster, version } from "../custom-resources/definitions.ts";
 import { startServer, type Answer, type CallOptions, type TestServer } from "./harness.ts";
 

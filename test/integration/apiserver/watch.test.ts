@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { configMap, configMaps, mergePatch, pod, pods, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 

@@ -1,6 +1,6 @@
 /** A real HTTPS server on loopback that answers AdmissionReviews. */
-import type { AdmissionRequest, AdmissionResponse } from "../../../src/api/types/admission.v1.ts";
-import type { Status } from "../../../src/api/types/meta.v1.ts";
+import type { AdmissionRequest, AdmissionResponse } from "#api/types/admission.v1.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import { testPki } from "./certificates.ts";
 
 type Verdict = Partial<Omit<AdmissionResponse, "status">> & { readonly status?: Partial<Status> };

@@ -1,8 +1,8 @@
 /** The benchmarks of `agent bench` with small sizes: they end, their figures are plausible, and all checks pass. */
 import { join } from "node:path";
 import { expect, test } from "bun:test";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { runApi, runMillion, runReconcile, runScheduler, workloads } from "../../../src/lab/bench/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { runApi, runMillion, runReconcile, runScheduler, workloads } from "#lab/bench/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
 const root = testFolder();

@@ -4,29 +4,23 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createFakeWorld, type FakeWorld } from "../../../src/lib/base/fake-world.ts";
-import {
-  authorityFiles,
-  createKey,
-  describeCertificate,
-  loadOrCreateClusterPki,
-  publicKeyOf,
-} from "../../../src/lib/pki/index.ts";
-import type { CertificateFacts, ClusterPki, KeyPair } from "../../../src/lib/pki/index.ts";
-import type { CertificateSource } from "../../../src/app/certificates/certificate-source.ts";
-import { putCertificates } from "../../../src/app/certificates/certificate-list.ts";
-import { describeNode } from "../../../src/app/certificates/node-certificates.ts";
-import { hurryReplacements, replaceAuthorities } from "../../../src/app/certificates/replace-authorities.ts";
-import { takeNextSteps } from "../../../src/app/certificates/replacement-task.ts";
-import { type ServerIdentity, updateAuthorities } from "../../../src/app/certificates/server-authorities.ts";
-import { followSuccessions } from "../../../src/app/certificates/successions.ts";
-import type { ClusterCall } from "../../../src/app/membership/cluster-call.ts";
-import { workerFiles } from "../../../src/app/membership/join-files.ts";
-import { renewCertificates, sendAuthority } from "../../../src/app/membership/join-handlers.ts";
-import { renewWorkerCertificates } from "../../../src/app/membership/worker-certificates.ts";
-import { writePrivate } from "../../../src/app/config/node-file.ts";
-import { type NodeRecord, putNode, workerCertificates, type WorkerKeys } from "../../../src/store/cluster/index.ts";
-import { createMemoryStorage, type Storage } from "../../../src/store/mvcc/index.ts";
+import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
+import { authorityFiles, createKey, describeCertificate, loadOrCreateClusterPki, publicKeyOf } from "#lib/pki/index.ts";
+import type { CertificateFacts, ClusterPki, KeyPair } from "#lib/pki/index.ts";
+import type { CertificateSource } from "#app/certificates/certificate-source.ts";
+import { putCertificates } from "#app/certificates/certificate-list.ts";
+import { describeNode } from "#app/certificates/node-certificates.ts";
+import { hurryReplacements, replaceAuthorities } from "#app/certificates/replace-authorities.ts";
+import { takeNextSteps } from "#app/certificates/replacement-task.ts";
+import { type ServerIdentity, updateAuthorities } from "#app/certificates/server-authorities.ts";
+import { followSuccessions } from "#app/certificates/successions.ts";
+import type { ClusterCall } from "#app/membership/cluster-call.ts";
+import { workerFiles } from "#app/membership/join-files.ts";
+import { renewCertificates, sendAuthority } from "#app/membership/join-handlers.ts";
+import { renewWorkerCertificates } from "#app/membership/worker-certificates.ts";
+import { writePrivate } from "#app/config/node-file.ts";
+import { type NodeRecord, putNode, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
+import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
 export class CertificateCluster {

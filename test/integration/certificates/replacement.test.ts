@@ -1,6 +1,6 @@
 /** New authorities while all nodes work, and while some are off. */
 import { expect, test } from "bun:test";
-import { authorities, readAuthorities } from "../../../src/store/cluster/index.ts";
+import { authorities, readAuthorities } from "#store/cluster/index.ts";
 import { CertificateCluster } from "./cluster.ts";
 
 async function startCluster(seed: number): Promise<CertificateCluster> {

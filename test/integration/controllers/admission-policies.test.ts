@@ -1,10 +1,7 @@
 /** What policies say in their status. */
 import { expect, test } from "bun:test";
-import type {
-  ValidatingAdmissionPolicy,
-  ValidatingAdmissionPolicySpec,
-} from "../../../src/api/types/admissionregistration.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec } from "#api/types/admissionregistration.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { define, definition, specSchema, startCustomCluster, version } from "../custom-resources/definitions.ts";
 import type { TestCluster } from "./cluster.ts";
 

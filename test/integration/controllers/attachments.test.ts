@@ -1,8 +1,8 @@
 /** What the sidecars of CSI drivers need of controllers and scheduler, against the real API server. */
 import { expect, test } from "bun:test";
-import { attachmentName, isReason, uniqueVolumeName } from "../../../src/api/index.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { PersistentVolumeSpec } from "../../../src/api/types/core.v1.ts";
+import { attachmentName, isReason, uniqueVolumeName } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import { driverName, playAttacher } from "../../support/csi-driver.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";

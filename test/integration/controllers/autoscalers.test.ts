@@ -1,9 +1,9 @@
 /** HorizontalPodAutoscalers with the real API server, and the other controllers. */
 import { expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { findCondition, noTraffic, serviceTraffic } from "../../../src/api/index.ts";
-import type { HorizontalPodAutoscalerSpec } from "../../../src/api/types/autoscaling.v2.ts";
-import { workerGroup } from "../../../src/apiserver/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { findCondition, noTraffic, serviceTraffic } from "#api/index.ts";
+import type { HorizontalPodAutoscalerSpec } from "#api/types/autoscaling.v2.ts";
+import { workerGroup } from "#apiserver/index.ts";
 import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
 import { exposeWeb } from "./traffic.ts";
 

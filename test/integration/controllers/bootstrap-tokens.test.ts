@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { compactVerify } from "jose";
-import { formatTime, parseYamlDocuments } from "../../../src/api/index.ts";
-import type { ConfigMap, Secret } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { formatTime, parseYamlDocuments } from "#api/index.ts";
+import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { startCluster } from "./cluster.ts";
 
 const { secrets, configMaps } = resourceReferences;

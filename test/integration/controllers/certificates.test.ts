@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import type { CertificateSigningRequest, KeyUsage } from "../../../src/api/types/certificates.v1.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { createAuthority, signCertificateRequest } from "../../../src/lib/pki/index.ts";
+import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificates.v1.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { createAuthority, signCertificateRequest } from "#lib/pki/index.ts";
 import { newRequest as requestOf, type Subject } from "../../support/certificate-request.ts";
 import { startCluster, type TestCluster } from "./cluster.ts";
 

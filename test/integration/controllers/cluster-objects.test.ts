@@ -1,12 +1,12 @@
 /** Services' endpoints, namespaces, ownership and nodes against the real API server. */
 import { expect, test } from "bun:test";
-import { findCondition, formatMicroTime, isReason } from "../../../src/api/index.ts";
-import type { Lease } from "../../../src/api/types/coordination.v1.ts";
-import type { ConfigMap, Endpoints, Namespace, Pod, Service, ServiceAccount } from "../../../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../src/api/types/discovery.v1.ts";
-import type { OwnerReference } from "../../../src/api/types/meta.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { findCondition, formatMicroTime, isReason } from "#api/index.ts";
+import type { Lease } from "#api/types/coordination.v1.ts";
+import type { ConfigMap, Endpoints, Namespace, Pod, Service, ServiceAccount } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import {
   addNode,
   newDeployment,

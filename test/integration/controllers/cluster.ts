@@ -2,12 +2,12 @@
  * A control plane in memory: the real API server, controllers and scheduler, each with its identity of a real cluster.
  * The test simulates nodes and their kubelets.
  */
-import { formatTime, setCondition, type KubeObject } from "../../../src/api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../src/api/types/apps.v1.ts";
-import type { Node, Pod } from "../../../src/api/types/core.v1.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import type { World } from "../../../src/lib/base/index.ts";
+import { formatTime, setCondition, type KubeObject } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { World } from "#lib/base/index.ts";
 import {
   createClient,
   createInformerSet,
@@ -16,15 +16,15 @@ import {
   type Informer,
   type InformerSet,
   type Transport,
-} from "../../../src/api/client/index.ts";
+} from "#api/client/index.ts";
 import {
   controllerPermissions,
   informerIdentity,
   startControllers,
   type ControllerOptions,
   type Controllers,
-} from "../../../src/control/controllers/index.ts";
-import { startScheduler, type Scheduler } from "../../../src/control/scheduler/index.ts";
+} from "#control/controllers/index.ts";
+import { startScheduler, type Scheduler } from "#control/scheduler/index.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 

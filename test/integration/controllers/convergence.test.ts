@@ -1,9 +1,9 @@
 /** Whatever happens to pods, and in whatever order the copies learn of it: the world ends as it was asked to be. */
 import { expect, test } from "bun:test";
-import { isReason } from "../../../src/api/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { mulberry32 } from "../../../src/lib/base/fake-world.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { mulberry32 } from "#lib/base/fake-world.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { addNode, modify, newDeployment, newNode, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
 
 const { deployments, endpointSlices, pods, services } = resourceReferences;

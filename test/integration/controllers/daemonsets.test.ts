@@ -1,8 +1,8 @@
 /** DaemonSets against the real API server and scheduler. */
 import { expect, test } from "bun:test";
-import type { DaemonSet } from "../../../src/api/types/apps.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { planRevision } from "../../../src/control/controllers/shared/revision-plan.ts";
+import type { DaemonSet } from "#api/types/apps.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { planRevision } from "#control/controllers/shared/revision-plan.ts";
 import { addNode, modify, newNode, newPod, playKubelet, startCluster } from "./cluster.ts";
 
 const { controllerRevisions, daemonSets, nodes } = resourceReferences;

@@ -1,7 +1,7 @@
 /** Evictions and the budgets that put them off, against the real API server. */
 import { expect, test } from "bun:test";
-import { ApiError } from "../../../src/api/index.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { ApiError } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { newDeployment, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
 
 const { deployments, podDisruptionBudgets, pods } = resourceReferences;

@@ -1,10 +1,10 @@
 /** Certificates for the hosts of Ingresses, against the real API server. The ACME server is a function of the test. */
 import { expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { Ingress } from "../../../src/api/types/networking.v1.ts";
-import { hostCertificateIssuer } from "../../../src/app/certificates/host-certificates.ts";
-import type { HostCertificateIssuer } from "../../../src/control/controllers/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
+import { hostCertificateIssuer } from "#app/certificates/host-certificates.ts";
+import type { HostCertificateIssuer } from "#control/controllers/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { startCluster } from "./cluster.ts";
 
 const resources = resourceReferences;

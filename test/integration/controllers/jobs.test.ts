@@ -1,8 +1,8 @@
 /** Jobs against the real API server, which holds their status to the rules. */
 import { expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import type { Job, JobSpec } from "../../../src/api/types/batch.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Job, JobSpec } from "#api/types/batch.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { newPod, playKubelet, setPodStatus, startCluster, type TestCluster } from "./cluster.ts";
 
 const { cronJobs, jobs } = resourceReferences;

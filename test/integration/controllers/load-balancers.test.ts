@@ -1,7 +1,7 @@
 /** Addresses of Services of type LoadBalancer, against the real API server. */
 import { expect, test } from "bun:test";
-import type { Event, Service, ServiceSpec } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { Event, Service, ServiceSpec } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { addNode, newNode, startCluster, type TestCluster } from "./cluster.ts";
 
 const resources = resourceReferences;

@@ -1,9 +1,9 @@
 /** The node autoscaler with the real API server and scheduler, and a provider whose machines are Node objects. */
 import { expect, test } from "bun:test";
-import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
-import { type NodePool, nodePools } from "../../../src/api/index.ts";
-import { NodeAutoscaler, type Provider } from "../../../src/control/autoscaler/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import { type NodePool, nodePools } from "#api/index.ts";
+import { NodeAutoscaler, type Provider } from "#control/autoscaler/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newDeployment, newNode, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
 

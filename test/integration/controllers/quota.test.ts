@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { ResourceQuota } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { ResourceQuota } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { startCluster, type TestCluster } from "./cluster.ts";
 
 const { pods, resourceQuotas, configMaps, deployments, resourceClaims } = resourceReferences;

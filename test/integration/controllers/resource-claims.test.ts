@@ -3,9 +3,9 @@
  * controllers.
  */
 import { expect, test } from "bun:test";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
-import { testClass, testRequest, testSlice } from "../../../src/control/scheduler/devices/test-devices.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
+import { testClass, testRequest, testSlice } from "#control/scheduler/devices/test-devices.ts";
 import { addNode, newDeployment, newNode, newPod, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
 
 async function startWithDevices(count: number) {

@@ -1,9 +1,9 @@
 /** The roll-outs that annotations of Deployments ask for (docs/rollouts.md). */
 import { expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { findCondition } from "../../../src/api/index.ts";
-import type { Deployment } from "../../../src/api/types/apps.v1.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { addNode, newDeployment, newNode, playKubelet, setPodStatus, startCluster } from "./cluster.ts";
 import { exposeWeb } from "./traffic.ts";
 

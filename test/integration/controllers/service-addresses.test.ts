@@ -1,8 +1,8 @@
 /** ClusterIPs as objects, further ranges, and mirrored Endpoints, against the real API server. */
 import { expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { Service, ServiceSpec } from "../../../src/api/types/core.v1.ts";
+import { findCondition } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { startCluster } from "./cluster.ts";
 
 const { services, ipAddresses, serviceCidrs, endpoints, endpointSlices } = resourceReferences;

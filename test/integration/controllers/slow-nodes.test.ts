@@ -4,21 +4,15 @@
  * `SEED=n` repeats one run, `SEEDS=n` runs more of them.
  */
 import { expect, test } from "bun:test";
-import { formatTime, setCondition } from "../../../src/api/index.ts";
-import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { createFakeWorld, type FakeWorld, mulberry32 } from "../../../src/lib/base/fake-world.ts";
-import { createMemoryHost } from "../../../src/node/kubelet/index.ts";
-import { createSimulatedRuntime } from "../../../src/node/runtime/index.ts";
-import { NodeAgent } from "../../../src/node/kubelet/node/node-agent.ts";
-import {
-  type NodeRecord,
-  NodeProber,
-  type ProbeAnswer,
-  ProbeResponder,
-  putNode,
-} from "../../../src/store/cluster/index.ts";
-import { createMemoryStorage } from "../../../src/store/mvcc/index.ts";
+import { formatTime, setCondition } from "#api/index.ts";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createFakeWorld, type FakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
+import { createMemoryHost } from "#node/kubelet/index.ts";
+import { createSimulatedRuntime } from "#node/runtime/index.ts";
+import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
+import { type NodeRecord, NodeProber, type ProbeAnswer, ProbeResponder, putNode } from "#store/cluster/index.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { admin } from "../apiserver/harness.ts";
 import { newDeployment, startCluster, type TestCluster } from "./cluster.ts";
 

@@ -1,8 +1,8 @@
 /** VolumeSnapshots against the real API server. The test plays the snapshotter of a driver. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type KubeObject, snapshotGroup, snapshotResources, type VolumeSnapshot } from "../../../src/api/index.ts";
-import { ifFound, type ObjectName, type ResourceReference, resourceReferences } from "../../../src/api/client/index.ts";
-import type { PersistentVolumeClaimSpec } from "../../../src/api/types/core.v1.ts";
+import { type KubeObject, snapshotGroup, snapshotResources, type VolumeSnapshot } from "#api/index.ts";
+import { ifFound, type ObjectName, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeClaimSpec } from "#api/types/core.v1.ts";
 import { driverName } from "../../support/csi-driver.ts";
 import { eventually } from "../../support/eventually.ts";
 import { startCluster, type TestCluster } from "./cluster.ts";

@@ -1,9 +1,9 @@
 /** StatefulSets and ReplicationControllers against the real API server. */
 import { expect, test } from "bun:test";
-import { isControlledBy } from "../../../src/api/index.ts";
-import type { StatefulSet, StatefulSetSpec } from "../../../src/api/types/apps.v1.ts";
-import type { ReplicationController } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { isControlledBy } from "#api/index.ts";
+import type { StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
+import type { ReplicationController } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { modify, newPod, playKubelet, startCluster, type TestCluster } from "./cluster.ts";
 
 const { statefulSets, controllerRevisions, persistentVolumeClaims, pods, replicationControllers } = resourceReferences;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Secret } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { startCluster, testRootCa, type TestCluster } from "./cluster.ts";
 
 const { secrets, serviceAccounts } = resourceReferences;

@@ -1,6 +1,6 @@
 /** A Service for the pods of `newDeployment`, and a proxy that reports its traffic. */
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { noTraffic, serviceTraffic, type TrafficCounts } from "../../../src/api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { noTraffic, serviceTraffic, type TrafficCounts } from "#api/index.ts";
 import type { TestCluster } from "./cluster.ts";
 
 export async function exposeWeb(cluster: TestCluster) {

@@ -1,6 +1,6 @@
 /** Warning Events about features that are disabled or missing. */
 import { expect, test } from "bun:test";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
 import { newPod, startCluster } from "./cluster.ts";
 
 test("an object gets one Warning, unless it asks for nothing special or another program serves it", async () => {

@@ -1,7 +1,7 @@
 /** Claims and volumes against the real API server. */
 import { expect, test } from "bun:test";
-import type { PersistentVolume, PersistentVolumeClaim } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { modify, newPod, playKubelet, startCluster } from "./cluster.ts";
 
 const { persistentVolumeClaims, persistentVolumes, pods } = resourceReferences;

@@ -1,9 +1,9 @@
 /** Deployments and ReplicaSets against the real API server: the state of the world counts, not who called what. */
 import { expect, test } from "bun:test";
-import { isConditionTrue, findCondition, isControlledBy } from "../../../src/api/index.ts";
-import type { Deployment } from "../../../src/api/types/apps.v1.ts";
-import type { EndpointSlice } from "../../../src/api/types/discovery.v1.ts";
-import { resourceReferences, type Informer } from "../../../src/api/client/index.ts";
+import { isConditionTrue, findCondition, isControlledBy } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { resourceReferences, type Informer } from "#api/client/index.ts";
 import { modify, newDeployment, playKubelet, setPodStatus, startCluster, type TestCluster } from "./cluster.ts";
 
 const { deployments, replicaSets, pods } = resourceReferences;

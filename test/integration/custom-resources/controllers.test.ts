@@ -1,9 +1,9 @@
 /** Garbage collection, namespace deletion, quotas and roles for custom resources created at runtime. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { KubeObject } from "../../../src/api/index.ts";
-import type { ResourceQuota } from "../../../src/api/types/core.v1.ts";
-import type { Role, RoleBinding } from "../../../src/api/types/rbac.v1.ts";
-import { type Informer, type ResourceReference, resourceReferences } from "../../../src/api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { ResourceQuota } from "#api/types/core.v1.ts";
+import type { Role, RoleBinding } from "#api/types/rbac.v1.ts";
+import { type Informer, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {
   anything,

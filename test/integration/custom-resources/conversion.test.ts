@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
-import { createAuthority, issueCertificate } from "../../../src/lib/pki/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {

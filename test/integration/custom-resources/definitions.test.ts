@@ -1,6 +1,6 @@
 /** Creating, changing and deleting CustomResourceDefinitions, partly from upstream's conformance tests. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { CustomResourceDefinition } from "../../../src/api/types/apiextensions.v1.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { mergePatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {

@@ -4,7 +4,7 @@ import type {
   CustomResourceDefinitionSpec,
   CustomResourceDefinitionVersion,
   JSONSchemaProps,
-} from "../../../src/api/types/apiextensions.v1.ts";
+} from "#api/types/apiextensions.v1.ts";
 import type { Answer } from "../apiserver/harness.ts";
 import { startCluster, type TestCluster } from "../controllers/cluster.ts";
 

@@ -1,6 +1,6 @@
 /** StorageVersionMigrations. */
 import { expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import { anything, define, definition, startCustomCluster, thing, things, version } from "./definitions.ts";
 

@@ -1,6 +1,6 @@
 /** Requests for custom resources: field validation, field selectors, subresources and tables. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type { JSONSchemaProps } from "../../../src/api/types/apiextensions.v1.ts";
+import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import { mergePatch, strategicPatch } from "../apiserver/fixtures.ts";
 import type { TestCluster } from "../controllers/cluster.ts";
 import {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { buildDashboard } from "../../../scripts/dashboard.ts";
+import { buildDashboard } from "#scripts/dashboard.ts";
 
 const { files } = await buildDashboard();
 const compressedBytes = (names: readonly string[]) =>

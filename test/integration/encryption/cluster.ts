@@ -1,15 +1,10 @@
 /** Servers of one cluster that share a store in memory, each with its own keys. */
-import { resources } from "../../../src/api/index.ts";
-import { Encryption, type KeyFile } from "../../../src/apiserver/encryption/index.ts";
-import type { EncryptionOptions } from "../../../src/apiserver/encryption/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import type { ApiServerOptions } from "../../../src/apiserver/index.ts";
-import {
-  createMemoryStorage,
-  type LeaderKey,
-  type MemoryStorage,
-  type Storage,
-} from "../../../src/store/mvcc/index.ts";
+import { resources } from "#api/index.ts";
+import { Encryption, type KeyFile } from "#apiserver/encryption/index.ts";
+import type { EncryptionOptions } from "#apiserver/encryption/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { ApiServerOptions } from "#apiserver/index.ts";
+import { createMemoryStorage, type LeaderKey, type MemoryStorage, type Storage } from "#store/mvcc/index.ts";
 import { startServer, type TestServer } from "../apiserver/harness.ts";
 
 export const world = createSystemWorld({ level: "error" });

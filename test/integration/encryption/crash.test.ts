@@ -3,8 +3,8 @@
  * the other one goes on, and no value is lost.
  */
 import { expect, test } from "bun:test";
-import type { Encryption, KeyFile } from "../../../src/apiserver/encryption/index.ts";
-import type { Storage } from "../../../src/store/mvcc/index.ts";
+import type { Encryption, KeyFile } from "#apiserver/encryption/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { createTestCluster, memoryKeyFile } from "./cluster.ts";
 

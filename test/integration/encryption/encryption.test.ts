@@ -1,7 +1,7 @@
 /** Secrets are encrypted in the store, and clients notice nothing. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { HistoryRecorder, openArchive } from "../../../src/store/history/index.ts";
+import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { createTestCluster, serve, world } from "./cluster.ts";

@@ -1,6 +1,6 @@
 /** How keys reach the servers of a cluster, and how they are replaced while clients write. */
 import { describe, expect, test } from "bun:test";
-import type { Encryption } from "../../../src/apiserver/encryption/index.ts";
+import type { Encryption } from "#apiserver/encryption/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { TestServer } from "../apiserver/harness.ts";
 import { createTestCluster, memoryKeyFile, serve, type TestCluster, world } from "./cluster.ts";

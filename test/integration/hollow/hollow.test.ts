@@ -1,11 +1,11 @@
 /** Hollow nodes beside the real controllers and scheduler: what the cluster sees of them. */
 import { afterEach, expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createLocalClient } from "../../../src/api/client/edge.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import { type HollowNodes, type HollowOptions, startHollowNodes } from "../../../src/lab/hollow/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createLocalClient } from "#api/client/io.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { type HollowNodes, type HollowOptions, startHollowNodes } from "#lab/hollow/index.ts";
 import { admin } from "../apiserver/harness.ts";
 import { startCluster, type TestCluster } from "../controllers/cluster.ts";
 

@@ -2,15 +2,15 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
-import { type ClusterImage, clusterImages, formatTime } from "../../../src/api/index.ts";
-import type { UserInfo } from "../../../src/apiserver/index.ts";
-import { planStatus } from "../../../src/control/controllers/customresourcedefinition/plan.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { ClusterImages } from "../../../src/node/images/index.ts";
-import { objectNameOf } from "../../../src/node/images/plan.ts";
-import { download } from "../../../src/node/runtime/images/index.ts";
-import { RuntimeError } from "../../../src/node/runtime/index.ts";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import { type ClusterImage, clusterImages, formatTime } from "#api/index.ts";
+import type { UserInfo } from "#apiserver/index.ts";
+import { planStatus } from "#control/controllers/customresourcedefinition/plan.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { ClusterImages } from "#node/images/index.ts";
+import { objectNameOf } from "#node/images/plan.ts";
+import { download } from "#node/runtime/images/index.ts";
+import { RuntimeError } from "#node/runtime/index.ts";
 import { until } from "../../support/eventually.ts";
 import {
   buildImage,

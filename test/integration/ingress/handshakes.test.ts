@@ -1,8 +1,8 @@
 /** Which certificate a client gets. This rests on callbacks that Bun does not document. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type ConnectionOptions } from "node:tls";
-import { type HttpServer, listenHttp, loadTlsContext } from "../../../src/lib/http/index.ts";
-import { createAuthority, createChallengeCertificate, issueCertificate } from "../../../src/lib/pki/index.ts";
+import { type HttpServer, listenHttp, loadTlsContext } from "#lib/http/index.ts";
+import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 
 const address = "127.0.0.1";
 let server: HttpServer;

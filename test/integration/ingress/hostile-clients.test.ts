@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
-import { ClientLimits } from "../../../src/lib/http/client-limits.ts";
-import { type HttpServer, listenHttp } from "../../../src/lib/http/index.ts";
+import { ClientLimits } from "#lib/http/client-limits.ts";
+import { type HttpServer, listenHttp } from "#lib/http/index.ts";
 import { until } from "../../support/eventually.ts";
 
 const address = "127.0.0.1";

@@ -1,20 +1,20 @@
 /** The HTTP proxy for Services with a ServiceTraffic: held requests, the share of a canary, and the reports. */
 import { expect, test } from "bun:test";
-import type { Client } from "../../../src/api/client/index.ts";
+import type { Client } from "#api/client/index.ts";
 import {
   noTraffic,
   type ServiceTraffic,
   type ServiceTrafficSpec,
   sumOfTraffic,
   type TrafficReport,
-} from "../../../src/api/index.ts";
-import type { Service } from "../../../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../src/api/types/discovery.v1.ts";
-import type { Ingress, IngressClass } from "../../../src/api/types/networking.v1.ts";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { ClientPool, listenHttp } from "../../../src/lib/http/index.ts";
-import { IngressProxy, MeasuredServices } from "../../../src/node/ingress/index.ts";
-import { TrafficReporter } from "../../../src/node/proxy/index.ts";
+} from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { ClientPool, listenHttp } from "#lib/http/index.ts";
+import { IngressProxy, MeasuredServices } from "#node/ingress/index.ts";
+import { TrafficReporter } from "#node/proxy/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 import { until } from "../../support/eventually.ts";
 

@@ -7,12 +7,12 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import type { Service } from "../../../src/api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../src/api/types/discovery.v1.ts";
-import type { Ingress, IngressClass } from "../../../src/api/types/networking.v1.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { ClientPool, type HttpServer, listenHttp } from "../../../src/lib/http/index.ts";
-import { IngressProxy } from "../../../src/node/ingress/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { ClientPool, type HttpServer, listenHttp } from "#lib/http/index.ts";
+import { IngressProxy } from "#node/ingress/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 
 const address = "127.0.0.1";

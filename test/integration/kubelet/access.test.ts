@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { createKubeletConnector } from "../../../src/apiserver/edge/kubelet-connector.ts";
-import { createFakeWorld, type FakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../../src/lib/pki/index.ts";
-import { serveKubelet, type KubeletServer } from "../../../src/node/kubelet/edge/index.ts";
+import { createKubeletConnector } from "#apiserver/outbound/kubelet-connector.ts";
+import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
+import { createAuthority, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
+import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
 

@@ -1,10 +1,10 @@
 /** The projections `podCertificate` and `clusterTrustBundle`. */
 import { expect, test } from "bun:test";
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { PodCertificateRequest } from "../../../src/api/types/certificates.v1.ts";
-import type { Pod, VolumeProjection } from "../../../src/api/types/core.v1.ts";
-import { createAuthority } from "../../../src/lib/pki/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
+import type { Pod, VolumeProjection } from "#api/types/core.v1.ts";
+import { createAuthority } from "#lib/pki/index.ts";
 import { denied, issued, signerName } from "../../support/pod-signer.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";

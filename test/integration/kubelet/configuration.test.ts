@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { podSummary } from "../../../src/api/index.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { podSummary } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
 import { configOf, container, image, isReady, remove, statusOf, waitingReason } from "./pods.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { startKubelet } from "./harness.ts";
 import { byName, container, isReady, namesOf, remove, statusOf, waitingReason } from "./pods.ts";
 

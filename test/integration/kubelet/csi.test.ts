@@ -1,11 +1,11 @@
 /** Volumes of a CSI driver and of NFS servers, with the kubelet on a simulated machine. The test plays the controllers. */
 import { expect, test } from "bun:test";
-import { attachmentName } from "../../../src/api/index.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { PersistentVolumeSpec, PodSpec } from "../../../src/api/types/core.v1.ts";
-import type { CSIDriverSpec } from "../../../src/api/types/storage.v1.ts";
-import { RpcError } from "../../../src/lib/grpc/index.ts";
-import { nodeCapabilities } from "../../../src/node/kubelet/storage/csi/node-api.ts";
+import { attachmentName } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeSpec, PodSpec } from "#api/types/core.v1.ts";
+import type { CSIDriverSpec } from "#api/types/storage.v1.ts";
+import { RpcError } from "#lib/grpc/index.ts";
+import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
 import { driverName, recordOf, TestCsiDriver } from "../../support/csi-driver.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 

@@ -1,11 +1,11 @@
 /** Pods with resource claims, and a DRA driver that the test simulates. */
 import { expect, test } from "bun:test";
-import type { Pod, PodResourceClaim } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
-import { RpcError } from "../../../src/lib/grpc/index.ts";
-import { driverVersions } from "../../../src/node/kubelet/devices/driver-api.ts";
-import type { PluginCall } from "../../../src/node/kubelet/plugins/plugin-call.ts";
-import { getInfo } from "../../../src/node/kubelet/plugins/registration-api.ts";
+import type { Pod, PodResourceClaim } from "#api/types/core.v1.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
+import { RpcError } from "#lib/grpc/index.ts";
+import { driverVersions } from "#node/kubelet/devices/driver-api.ts";
+import type { PluginCall } from "#node/kubelet/plugins/plugin-call.ts";
+import { getInfo } from "#node/kubelet/plugins/registration-api.ts";
 import { startKubelet, nodeName } from "./harness.ts";
 
 const driver = "gpu.example.com";

@@ -2,18 +2,18 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Container, Pod, PodSpec } from "../../../src/api/types/core.v1.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
+import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
 import {
   type Client,
   createClient,
   createInformer,
   resourceReferences,
   type RunningInformer,
-} from "../../../src/api/client/index.ts";
-import { createKubelet, type Kubelet } from "../../../src/node/kubelet/index.ts";
-import { createLinuxHost } from "../../../src/node/kubelet/edge/index.ts";
-import type { Runtime } from "../../../src/node/runtime/index.ts";
+} from "#api/client/index.ts";
+import { createKubelet, type Kubelet } from "#node/kubelet/index.ts";
+import { createLinuxHost } from "#node/kubelet/io.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "../../conformance/runtime/embedded-harness.ts";
 import { containersObstacle } from "../../conformance/runtime/packages.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";

@@ -1,7 +1,7 @@
 /** The kubelet on a node that runs out of something. */
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
 
 const gibibyte = 2 ** 30;

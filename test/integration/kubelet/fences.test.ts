@@ -1,6 +1,6 @@
 /** Pods that must never run twice, on a node that is cut off from the cluster. */
 import { expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
 
 const annotations = { "kubun.dev/fence-after": "10s" };

@@ -1,20 +1,16 @@
 /** A kubelet on a simulated runtime, a fake clock and a real API server in memory. */
-import type { Pod, PodSpec, PodStatus } from "../../../src/api/types/core.v1.ts";
-import { createFakeWorld, type FakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { type Client, createClient, resourceReferences } from "../../../src/api/client/index.ts";
+import type { Pod, PodSpec, PodStatus } from "#api/types/core.v1.ts";
+import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
+import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
 import {
   createKubelet,
   createMemoryHost,
   type Kubelet,
   type KubeletOptions,
   type MemoryHost,
-} from "../../../src/node/kubelet/index.ts";
-import {
-  createSimulatedRuntime,
-  type SimulatedRuntime,
-  type SimulatedRuntimeOptions,
-} from "../../../src/node/runtime/index.ts";
-import type { ApiServerOptions } from "../../../src/apiserver/index.ts";
+} from "#node/kubelet/index.ts";
+import { createSimulatedRuntime, type SimulatedRuntime, type SimulatedRuntimeOptions } from "#node/runtime/index.ts";
+import type { ApiServerOptions } from "#apiserver/index.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
 
 export const nodeName = "node-1";

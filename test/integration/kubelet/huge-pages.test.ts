@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { createMemoryHost, testMachine } from "../../../src/node/kubelet/memory-host.ts";
-import type { ContainerConfig } from "../../../src/node/runtime/index.ts";
+import { createMemoryHost, testMachine } from "#node/kubelet/memory-host.ts";
+import type { ContainerConfig } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
 
 const mebibyte = 2 ** 20;

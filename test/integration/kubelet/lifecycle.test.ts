@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 
 describe("a pod", () => {

@@ -1,7 +1,7 @@
 /** What monitoring reads from a kubelet: names, types and labels of the series, and the Summary API. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import type { Kubelet } from "../../../src/node/kubelet/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Kubelet } from "#node/kubelet/index.ts";
 import { parseMetrics, type Scrape } from "../../support/prometheus.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 

@@ -1,10 +1,10 @@
 /** The status of a node after other clients have changed it. */
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { createClient, resourceReferences } from "../../../src/api/client/index.ts";
-import { createMemoryHost } from "../../../src/node/kubelet/index.ts";
-import { createSimulatedRuntime } from "../../../src/node/runtime/index.ts";
-import { NodeAgent } from "../../../src/node/kubelet/node/node-agent.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createClient, resourceReferences } from "#api/client/index.ts";
+import { createMemoryHost } from "#node/kubelet/index.ts";
+import { createSimulatedRuntime } from "#node/runtime/index.ts";
+import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 

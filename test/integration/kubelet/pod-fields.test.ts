@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { Pod, PodSpec } from "../../../src/api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
 import { byName, configOf, container, image, isReady, namesOf, statusOf, waitingReason } from "./pods.ts";
 

@@ -1,12 +1,12 @@
 /** The kubelet's gRPC API for pods, over its socket. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { readMessage } from "../../../src/api/codec/protobuf-read.ts";
-import { kinds, typeOf } from "../../../src/api/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "../../../src/lib/grpc/index.ts";
-import { servePodsApi } from "../../../src/node/kubelet/edge/index.ts";
+import { readMessage } from "#api/codec/protobuf-read.ts";
+import { kinds, typeOf } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
+import { servePodsApi } from "#node/kubelet/io.ts";
 import { until } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { startKubelet } from "./harness.ts";

@@ -1,7 +1,7 @@
 /** Containers for test pods, and short ways to read the status of a pod. */
-import type { Container, Pod } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { ContainerScript } from "../../../src/node/runtime/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { ContainerScript } from "#node/runtime/index.ts";
 import type { TestKubelet } from "./harness.ts";
 
 export const image = "busybox:1.36";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
-import type { Container, Pod, ResourceRequirements } from "../../../src/api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { container, isReady, remove, statusOf } from "./pods.ts";
 

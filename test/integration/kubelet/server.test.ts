@@ -1,12 +1,12 @@
 /** The kubelet's port with real sockets: TLS, logs, exec, attach, port-forward. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { createKubeletConnector } from "../../../src/apiserver/edge/kubelet-connector.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { serveKubelet, type KubeletServer } from "../../../src/node/kubelet/edge/index.ts";
-import { SpdyConnection } from "../../../src/lib/spdy/index.ts";
-import { createByteReader, encodeFrame } from "../../../src/lib/base/index.ts";
-import { createAuthority, issueCertificate } from "../../../src/lib/pki/index.ts";
-import { type ByteStream, type ContainerScript } from "../../../src/node/runtime/index.ts";
+import { createKubeletConnector } from "#apiserver/outbound/kubelet-connector.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
+import { SpdyConnection } from "#lib/spdy/index.ts";
+import { createByteReader, encodeFrame } from "#lib/base/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
+import { type ByteStream, type ContainerScript } from "#node/runtime/index.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet, type TestKubelet } from "./harness.ts";
 import { container, isReady, namesOf, remove, statusOf } from "./pods.ts";
 

@@ -1,11 +1,11 @@
 /** Three members in processes of their own, with TLS and real files, which are killed, disconnected and restarted. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { createEtcdStorage } from "../../../src/store/etcd/index.ts";
-import type { EtcdStorage } from "../../../src/store/etcd/index.ts";
-import type { Followers } from "../../../src/store/member/index.ts";
-import { StorageError } from "../../../src/store/mvcc/index.ts";
-import type { Storage } from "../../../src/store/mvcc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { createEtcdStorage } from "#store/etcd/index.ts";
+import type { EtcdStorage } from "#store/etcd/index.ts";
+import type { Followers } from "#store/member/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { put, show, write } from "../../conformance/storage/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { MemberCluster } from "../../members/member-cluster.ts";

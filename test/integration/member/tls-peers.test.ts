@@ -1,12 +1,12 @@
 /** The transport between members, over loopback: messages, refused and broken connections, limits, snapshots. */
 import type { Socket } from "bun";
 import { afterEach, describe, expect, setDefaultTimeout, test } from "bun:test";
-import type { Clock, LogFields, Logger } from "../../../src/lib/base/index.ts";
-import { systemClock, systemRandom } from "../../../src/lib/base/edge.ts";
-import { createPeerTransport } from "../../../src/store/member/index.ts";
-import type { PeerHandler, TlsPeers, TlsPeersOptions } from "../../../src/store/member/index.ts";
+import type { Clock, LogFields, Logger } from "#lib/base/index.ts";
+import { systemClock, systemRandom } from "#lib/base/io.ts";
+import { createPeerTransport } from "#store/member/index.ts";
+import type { PeerHandler, TlsPeers, TlsPeersOptions } from "#store/member/index.ts";
 import { ManualClock } from "../../conformance/storage/harness.ts";
-import { PeerFrameReader } from "../../../src/store/member/peers/peer-frame.ts";
+import { PeerFrameReader } from "#store/member/peers/peer-frame.ts";
 import { peerTls } from "../../members/certificates.ts";
 import type { Named } from "../../members/certificates.ts";
 import { until } from "../../support/eventually.ts";

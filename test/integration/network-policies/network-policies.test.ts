@@ -1,9 +1,9 @@
 /** The enforcement of NetworkPolicies on one node, with a real API server in memory and a table that only remembers. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import type { Node, Pod } from "../../../src/api/types/core.v1.ts";
-import { createClient, type EventReport, resourceReferences } from "../../../src/api/client/index.ts";
-import { createFakeWorld, type FakeWorld } from "../../../src/lib/base/fake-world.ts";
-import { NetworkPolicies, type PolicyTable } from "../../../src/node/policy/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { createClient, type EventReport, resourceReferences } from "#api/client/index.ts";
+import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
+import { NetworkPolicies, type PolicyTable } from "#node/policy/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 import { until } from "../../support/eventually.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";

@@ -1,7 +1,7 @@
 /** Important pods arrive while many others are scheduled, and preempt the least important ones. */
 import { expect, test } from "bun:test";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
 import { addNode, newNode, newPod, playKubelet, startCluster } from "../controllers/cluster.ts";
 
 const asking = (name: string, cpu: string, priorityClassName?: string): Pod =>

@@ -1,9 +1,9 @@
 /** Devices for ResourceClaims, with the real API server. */
 import { expect, test } from "bun:test";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import type { ResourceClaim } from "../../../src/api/types/resource.v1.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
-import { testClass, testDriver, testRequest, testSlice } from "../../../src/control/scheduler/devices/test-devices.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
+import { testClass, testDriver, testRequest, testSlice } from "#control/scheduler/devices/test-devices.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "../controllers/cluster.ts";
 
 /** Two nodes with some devices each, and their device class. */

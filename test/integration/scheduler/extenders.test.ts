@@ -1,8 +1,8 @@
 /** HTTP extenders remove nodes, score, preempt and bind. */
 import { expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
-import { parseSchedulerConfiguration } from "../../../src/control/scheduler/index.ts";
+import { findCondition } from "#api/index.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
+import { parseSchedulerConfiguration } from "#control/scheduler/index.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "../controllers/cluster.ts";
 
 const bound = (cluster: TestCluster, name: string) =>

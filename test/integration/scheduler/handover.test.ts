@@ -1,9 +1,9 @@
 /** A scheduler stops while its bindings are under way, and another one continues. */
 import { expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import { createSystemWorld } from "../../../src/lib/base/edge.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
-import { startScheduler } from "../../../src/control/scheduler/index.ts";
+import { findCondition } from "#api/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
+import { startScheduler } from "#control/scheduler/index.ts";
 import { addNode, newNode, newPod, startCluster } from "../controllers/cluster.ts";
 
 test("every pod is bound once, and no node is over-committed", async () => {

@@ -1,8 +1,8 @@
 /** Pods of a gang are scheduled together or not at all. */
 import { expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "../controllers/cluster.ts";
 
 const member = (name: string, cpu = "3"): Pod =>

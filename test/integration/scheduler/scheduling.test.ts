@@ -1,8 +1,8 @@
 /** The scheduler against the real API server. */
 import { expect, test } from "bun:test";
-import { findCondition } from "../../../src/api/index.ts";
-import type { Pod } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences } from "../../../src/api/client/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import {
   addNode,
   newDeployment,

@@ -1,7 +1,7 @@
 /** Volumes for PersistentVolumeClaims. The test plays the volume controller. */
 import { expect, test } from "bun:test";
-import type { PersistentVolume, PersistentVolumeClaim } from "../../../src/api/types/core.v1.ts";
-import { resourceReferences as resources } from "../../../src/api/client/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { resourceReferences as resources } from "#api/client/index.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "../controllers/cluster.ts";
 
 const bound = (cluster: TestCluster, name: string) =>

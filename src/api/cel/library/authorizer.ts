@@ -2,7 +2,7 @@
  * Authorization checks: `authorizer.group('apps').resource('deployments').namespace('x').check('get')`. These functions
  * build the request. The value of the variable `authorizer` contains the function that answers it.
  */
-import { checkDns1123Label, checkDns1123Subdomain } from "../../index.ts";
+import { checkDns1123Label, checkDns1123Subdomain } from "#api/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { method, type Overload } from "../functions.ts";
 import { type Budget, Opaque } from "../values.ts";

@@ -6,7 +6,7 @@ import {
   checkLabelValue,
   checkQualifiedName,
   maskTrailingDash,
-} from "../../index.ts";
+} from "#api/index.ts";
 import { define, method, type Overload } from "../functions.ts";
 import { parseTimestamp } from "../time.ts";
 import { Opaque, Optional } from "../values.ts";

@@ -1,12 +1,5 @@
 /** Functions for IP addresses and CIDR blocks. */
-import {
-  type Cidr as CidrValue,
-  cidrContains,
-  formatIp,
-  type IpAddress,
-  parseCidr,
-  parseIp,
-} from "../../../lib/base/index.ts";
+import { type Cidr as CidrValue, cidrContains, formatIp, type IpAddress, parseCidr, parseIp } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { define, method, type Overload } from "../functions.ts";
 import { Opaque } from "../values.ts";

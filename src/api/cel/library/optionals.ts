@@ -1,5 +1,5 @@
 /** Optional values: `object.?spec.?replicas.orValue(1)`. */
-import { AssertionError } from "../../../lib/base/index.ts";
+import { AssertionError } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { define, method, type Overload } from "../functions.ts";
 import { Duration, isList, MapValue, numberOf, Optional, StructValue, Timestamp, type Value } from "../values.ts";

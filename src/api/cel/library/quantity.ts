@@ -7,7 +7,7 @@ import {
   quantityFromValue,
   subtractQuantities,
   tryParseQuantity,
-} from "../../index.ts";
+} from "#api/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { define, method, type Overload } from "../functions.ts";
 import { Opaque, type Value } from "../values.ts";

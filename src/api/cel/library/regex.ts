@@ -1,5 +1,5 @@
 /** The functions `matches`, `find` and `findAll`. */
-import { Memo } from "../../../lib/base/index.ts";
+import { Memo } from "#lib/base/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { define, method, type Overload } from "../functions.ts";
 import { PatternError, Regex } from "../regex.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { internalError, notFound } from "../../index.ts";
-import type { Event } from "../../types/core.v1.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { internalError, notFound } from "#api/index.ts";
+import type { Event } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createEventRecorder } from "./event-recorder.ts";
 import type { Client } from "../types.ts";
 

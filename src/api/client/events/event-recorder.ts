@@ -2,9 +2,9 @@
  * Writes core/v1 Events in the background. A report never blocks and never throws. Events that cannot be written are
  * logged and dropped.
  */
-import { isReason, type KubeObject } from "../../index.ts";
-import type { Event, ObjectReference } from "../../types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
+import type { Event, ObjectReference } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { EventMemory, type EventDecision } from "./event-plan.ts";
 import { resourceReferences } from "../resources.ts";
 import type { Client } from "../types.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { KubeObject } from "../../index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { InformerCache } from "./informer-cache.ts";
 import type { InformerChange } from "../types.ts";
 

@@ -1,6 +1,6 @@
 /** The objects of an informer by key, with indexes. Answers each update with the changes that it makes. */
-import { keyOf, type KubeObject } from "../../index.ts";
-import { shared, Table } from "../../../lib/base/index.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
+import { shared, Table } from "#lib/base/index.ts";
 import type { InformerChange } from "../types.ts";
 
 interface Index<T> {

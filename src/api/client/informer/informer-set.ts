@@ -1,6 +1,6 @@
 /** One informer per resource and selection, shared by all parts that use this set. */
-import type { KubeObject } from "../../index.ts";
-import type { World } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { createInformer, type InformerOptions, type RunningInformer } from "./informer.ts";
 import type { Client, Informer, ResourceReference } from "../types.ts";
 

@@ -1,7 +1,7 @@
 /** Informers with a scripted server and a fake clock. */
 import { describe, expect, test } from "bun:test";
-import { expired, type KubeObject } from "../../index.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { expired, type KubeObject } from "#api/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createClient } from "../client.ts";
 import { createInformer } from "./informer.ts";
 import { resourceReferences } from "../resources.ts";

@@ -2,8 +2,8 @@
  * An informer: a local copy of a resource that a reflector keeps up to date. Others read it and subscribe to its
  * changes.
  */
-import type { KubeObject } from "../../index.ts";
-import type { World } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { World } from "#lib/base/index.ts";
 import type { Client, Informer, ResourceReference, WatchEvent } from "../types.ts";
 import { InformerCache } from "./informer-cache.ts";
 import { Reflector } from "./reflector.ts";

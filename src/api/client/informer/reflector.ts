@@ -2,8 +2,8 @@
  * The half of an informer that talks to the API server: lists, watches, and lists again when the watch cannot be
  * continued. The states and waiting times are decided in reflector-state.ts.
  */
-import { ApiError, isReason, type KubeObject } from "../../index.ts";
-import type { Logger, World } from "../../../lib/base/index.ts";
+import { ApiError, isReason, type KubeObject } from "#api/index.ts";
+import type { Logger, World } from "#lib/base/index.ts";
 import type { Client, ListOptions, ResourceReference, WatchEvent } from "../types.ts";
 import { initialReflectorState, stepReflector, type ReflectorInput, type ReflectorState } from "./reflector-state.ts";
 

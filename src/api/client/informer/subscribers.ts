@@ -1,5 +1,5 @@
 /** The functions that an informer calls with each change. */
-import type { Logger } from "../../../lib/base/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import type { InformerChange } from "../types.ts";
 
 type Handler<T> = (change: InformerChange<T>) => void;

@@ -1,6 +1,6 @@
 /** Validation of CustomResourceDefinitions. It is not in `kinds/` because it needs schemas and CEL. */
-import type { KubeObject, ResourceDefinition } from "../../index.ts";
-import type { CustomResourceDefinition } from "../../types/apiextensions.v1.ts";
+import type { KubeObject, ResourceDefinition } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { isKnownFormat } from "../object/formats.ts";
 import { hasSchema } from "../schema.ts";
 import { validateDefinition, validateDefinitionStatus } from "./validate-definition.ts";

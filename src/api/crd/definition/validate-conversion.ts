@@ -1,5 +1,5 @@
 /** Validation of `spec.conversion` in a CustomResourceDefinition. */
-import { repeatsIn } from "../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import {
   checkDns1035Label,
   type FieldError,
@@ -8,8 +8,8 @@ import {
   notSupported,
   required,
   validateWebhookClient,
-} from "../../index.ts";
-import type { CustomResourceConversion } from "../../types/apiextensions.v1.ts";
+} from "#api/index.ts";
+import type { CustomResourceConversion } from "#api/types/apiextensions.v1.ts";
 
 /** The versions of ConversionReview that this server can send. */
 export const reviewVersions: readonly string[] = ["v1", "v1beta1"];

@@ -1,6 +1,6 @@
 /** Validation of the defaults in a schema. A default must be valid for its own schema. */
-import { equalJson, isJsonObject } from "../../../lib/base/index.ts";
-import { type FieldError, invalidValue } from "../../index.ts";
+import { equalJson, isJsonObject } from "#lib/base/index.ts";
+import { type FieldError, invalidValue } from "#api/index.ts";
 import { validateEmbedded } from "../object/validate-embedded.ts";
 import { validateRules } from "../object/validate-rules.ts";
 import { isEmbedded, itemsOf, preservesUnknown, propertyOf, type Schema } from "../schema.ts";

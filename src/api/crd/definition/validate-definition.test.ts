@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { formatFieldError } from "../../index.ts";
-import type { CustomResourceDefinition } from "../../types/apiextensions.v1.ts";
+import { formatFieldError } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { validateDefinition } from "./validate-definition.ts";
 
 function definition(patterns: readonly string[]): CustomResourceDefinition {

@@ -3,7 +3,7 @@
  * form, which has parts that are the same in all versions only once: `spec.validation` instead of
  * `spec.versions[0].schema`.
  */
-import { equalJson } from "../../../lib/base/index.ts";
+import { equalJson } from "#lib/base/index.ts";
 import {
   approvalField,
   approvalOf,
@@ -16,13 +16,13 @@ import {
   notSupported,
   required,
   validateImmutable,
-} from "../../index.ts";
+} from "#api/index.ts";
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionNames,
   CustomResourceDefinitionVersion,
-} from "../../types/apiextensions.v1.ts";
-import { patternCost } from "../../cel/index.ts";
+} from "#api/types/apiextensions.v1.ts";
+import { patternCost } from "#api/cel/index.ts";
 import { hasSchema } from "../schema.ts";
 import { validateConversion } from "./validate-conversion.ts";
 import { validateColumns, validateSchema, validateSelectable, validateSubresources } from "./validate-version.ts";

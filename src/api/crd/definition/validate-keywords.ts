@@ -1,7 +1,7 @@
 /** Validation of the keywords and rules of a schema. Field paths and messages are the same as upstream's. */
-import { repeatsIn } from "../../../lib/base/index.ts";
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from "../../index.ts";
-import type { ValidationRule } from "../../types/apiextensions.v1.ts";
+import { repeatsIn } from "#lib/base/index.ts";
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from "#api/index.ts";
+import type { ValidationRule } from "#api/types/apiextensions.v1.ts";
 import { celTypeOf } from "../cel-type.ts";
 import { findField } from "../field-path.ts";
 import { compileRules } from "../object/validate-rules.ts";

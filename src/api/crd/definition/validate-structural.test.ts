@@ -1,6 +1,6 @@
 /** Validation of the schemas in a CustomResourceDefinition. */
 import { describe, expect, test } from "bun:test";
-import { formatFieldError } from "../../index.ts";
+import { formatFieldError } from "#api/index.ts";
 import type { Schema } from "../schema.ts";
 import { validateSchema } from "./validate-version.ts";
 

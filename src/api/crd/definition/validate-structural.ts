@@ -2,8 +2,8 @@
  * Checks that a schema is structural: it specifies the type of each field outside of anyOf, allOf, oneOf and not. Those
  * can only restrict values. Field paths and messages are the same as upstream's.
  */
-import { equalJson } from "../../../lib/base/index.ts";
-import { type FieldError, forbiddenField, invalidValue, required } from "../../index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { type FieldError, forbiddenField, invalidValue, required } from "#api/index.ts";
 import { patternProblem } from "../object/pattern.ts";
 import { isEmbedded, isIntOrString, itemsOf, preservesUnknown, type Schema, valuesOf } from "../schema.ts";
 

@@ -1,6 +1,6 @@
 /** Validation of one version in a CustomResourceDefinition: schema, subresources, columns and selectable fields. */
-import { duplicate, type FieldError, forbiddenField, invalidValue, required, tooMany } from "../../index.ts";
-import type { CustomResourceDefinitionVersion } from "../../types/apiextensions.v1.ts";
+import { duplicate, type FieldError, forbiddenField, invalidValue, required, tooMany } from "#api/index.ts";
+import type { CustomResourceDefinitionVersion } from "#api/types/apiextensions.v1.ts";
 import { validateDefaults } from "./validate-defaults.ts";
 import { findField } from "../field-path.ts";
 import type { Schema } from "../schema.ts";

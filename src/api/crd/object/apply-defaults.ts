@@ -1,4 +1,4 @@
-import { isJsonObject } from "../../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import { itemsOf, propertyOf, type Schema } from "../schema.ts";
 
 /**

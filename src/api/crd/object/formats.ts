@@ -1,6 +1,6 @@
 /** The string formats that upstream validates. Other formats are only documentation. */
-import { parseCidr, parseIp } from "../../../lib/base/index.ts";
-import { checkDns1123Label, checkDns1123Subdomain } from "../../index.ts";
+import { parseCidr, parseIp } from "#lib/base/index.ts";
+import { checkDns1123Label, checkDns1123Subdomain } from "#api/index.ts";
 
 /** Undefined for formats that are not validated. */
 export function matchesFormat(format: string, text: string): boolean | undefined {

@@ -1,5 +1,5 @@
 /** Matches the `pattern` of a schema. */
-import { type Budget, OutOfBudgetError, PatternError, Regex } from "../../cel/index.ts";
+import { type Budget, OutOfBudgetError, PatternError, Regex } from "#api/cel/index.ts";
 import type { Schema } from "../schema.ts";
 
 const compiled = new WeakMap<Schema, Regex>();

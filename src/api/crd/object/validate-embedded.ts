@@ -1,5 +1,5 @@
 /** Validation of objects inside objects (`x-kubernetes-embedded-resource`). They must have an apiVersion and a kind. */
-import { isJsonObject } from "../../../lib/base/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import {
   checkDns1035Label,
   checkPathSegment,
@@ -7,8 +7,8 @@ import {
   invalidValue,
   required,
   validateObjectMeta,
-} from "../../index.ts";
-import type { ObjectMeta } from "../../types/meta.v1.ts";
+} from "#api/index.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { isEmbedded, itemsOf, type Schema, valuesOf } from "../schema.ts";
 
 export function validateEmbedded(schema: Schema, value: unknown, path = ""): FieldError[] {

@@ -1,5 +1,5 @@
-import { isJsonObject } from "../../../lib/base/index.ts";
-import { canonicalJson, duplicate, type FieldError, invalidValue } from "../../index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
+import { canonicalJson, duplicate, type FieldError, invalidValue } from "#api/index.ts";
 import { itemsOf, type Schema, valuesOf } from "../schema.ts";
 
 /** Finds repeated elements in lists that are sets or maps (`x-kubernetes-list-type`), at any depth. */

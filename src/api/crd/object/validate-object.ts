@@ -6,7 +6,7 @@ import {
   invalidValue,
   type KubeObject,
   type ScalePaths,
-} from "../../index.ts";
+} from "#api/index.ts";
 import { validateEmbedded } from "./validate-embedded.ts";
 import { parseJsonPath } from "../json-path.ts";
 import { validateLists } from "./validate-lists.ts";

@@ -1,5 +1,5 @@
 /** The CEL rules of a schema (`x-kubernetes-validations`). They are compiled once for each schema. */
-import { equalJson, isJsonObject } from "../../../lib/base/index.ts";
+import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import {
   type SharedBudget,
   type CelType,
@@ -12,9 +12,9 @@ import {
   OutOfBudgetError,
   type Program,
   type Value,
-} from "../../cel/index.ts";
-import { duplicate, type FieldError, forbiddenField, invalidValue, required } from "../../index.ts";
-import type { ValidationRule } from "../../types/apiextensions.v1.ts";
+} from "#api/cel/index.ts";
+import { duplicate, type FieldError, forbiddenField, invalidValue, required } from "#api/index.ts";
+import type { ValidationRule } from "#api/types/apiextensions.v1.ts";
 import { celTypeOf } from "../cel-type.ts";
 import { findField } from "../field-path.ts";
 import { oldItems } from "./validate-lists.ts";

@@ -4,8 +4,8 @@
  * Errors in values that an update does not change are ignored. So existing objects can still be updated after the
  * schema became stricter.
  */
-import { equalJson, isJsonObject } from "../../../lib/base/index.ts";
-import { type FieldError, invalidValue, isInt32, notSupported, required, tooLong, tooMany } from "../../index.ts";
+import { equalJson, isJsonObject } from "#lib/base/index.ts";
+import { type FieldError, invalidValue, isInt32, notSupported, required, tooLong, tooMany } from "#api/index.ts";
 import { matchesFormat } from "./formats.ts";
 import { oldItems } from "./validate-lists.ts";
 import { matchesPattern } from "./pattern.ts";

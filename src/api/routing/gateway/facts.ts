@@ -8,9 +8,9 @@ import {
   type HttpRouteRule,
   type ObjectReference,
   type ReferenceGrant,
-} from "../../bundled/index.ts";
-import type { KubeObject } from "../../index.ts";
-import type { Service } from "../../types/core.v1.ts";
+} from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import { automaticSuffix } from "../certificates.ts";
 import type { HostOwner } from "../route.ts";
 

@@ -9,9 +9,9 @@ import type {
   HttpRouteFilter,
   HttpRouteRule,
   ReferenceGrant,
-} from "../../bundled/index.ts";
-import type { KubeObject } from "../../index.ts";
-import type { Service } from "../../types/core.v1.ts";
+} from "#api/bundled/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import { TooMuchWorkError } from "../pattern.ts";
 import { planRouting } from "../plan.ts";
 import { RouteTable } from "../table.ts";

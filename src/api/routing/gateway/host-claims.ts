@@ -2,8 +2,8 @@
  * Which Gateway may serve a host. Gateways without an address of their own share those of the nodes. There, a host belongs to the
  * namespace of the oldest Ingress that names it, or to the Gateway of an older route. Pure.
  */
-import type { Gateway, GatewayRoute } from "../../bundled/index.ts";
-import { keyOf } from "../../index.ts";
+import type { Gateway, GatewayRoute } from "#api/bundled/index.ts";
+import { keyOf } from "#api/index.ts";
 import type { HostOwner } from "../route.ts";
 import type { GatewayFacts } from "./facts.ts";
 

@@ -1,6 +1,6 @@
 /** Which listeners of a Gateway work, and what is wrong with the others. Pure. */
-import { type Gateway, type GatewayListener, gatewayGroup, type RouteKind } from "../../bundled/index.ts";
-import { selectorFromLabelSelector, selectorMatches } from "../../index.ts";
+import { type Gateway, type GatewayListener, gatewayGroup, type RouteKind } from "#api/bundled/index.ts";
+import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { RouteCertificate } from "../route.ts";
 import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";
 

@@ -1,6 +1,6 @@
 /** Which requests the rules of HTTPRoutes and GRPCRoutes are for. Pure. */
-import type { GatewayRoute, GrpcRouteRule, HttpRouteRule, NamedValueMatch } from "../../bundled/index.ts";
-import { PatternError } from "../../cel/index.ts";
+import type { GatewayRoute, GrpcRouteRule, HttpRouteRule, NamedValueMatch } from "#api/bundled/index.ts";
+import { PatternError } from "#api/cel/index.ts";
 import { Pattern } from "../pattern.ts";
 import type { PathMatch, Route, ValueMatch } from "../route.ts";
 import { Unsupported } from "./unsupported.ts";

@@ -2,10 +2,10 @@
  * A Gateway can have an address of its own: that of a Service of type LoadBalancer. The nodes then listen on the node ports of
  * this Service, which no other Gateway has. Pure.
  */
-import type { Gateway } from "../../bundled/index.ts";
-import { familiesOf, fnv1a32, isControlledBy, newControllerRef, nodeAddressOf } from "../../index.ts";
-import type { Node, Service, ServicePort } from "../../types/core.v1.ts";
-import type { EndpointSlice } from "../../types/discovery.v1.ts";
+import type { Gateway } from "#api/bundled/index.ts";
+import { familiesOf, fnv1a32, isControlledBy, newControllerRef, nodeAddressOf } from "#api/index.ts";
+import type { Node, Service, ServicePort } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 
 /** Of the API (GEP-1762), for what belongs to a Gateway. */
 const gatewayLabel = "gateway.networking.k8s.io/gateway-name";

@@ -5,8 +5,8 @@ import {
   type GatewayRoute,
   type ParentReference,
   type RouteKind,
-} from "../../bundled/index.ts";
-import { keyOf } from "../../index.ts";
+} from "#api/bundled/index.ts";
+import { keyOf } from "#api/index.ts";
 import { byAge } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
 import type { HostOwner, Route, RouteCertificate } from "../route.ts";

@@ -1,5 +1,5 @@
 /** Rules of HTTPRoutes and GRPCRoutes as routes of the proxy. Pure. */
-import { parseDuration } from "../../../lib/base/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import {
   type BackendReference,
   gatewayGroup,
@@ -9,7 +9,7 @@ import {
   type HttpRouteFilter,
   type HttpRouteRule,
   type PathModifier,
-} from "../../bundled/index.ts";
+} from "#api/bundled/index.ts";
 import { bodyLimitOf } from "../body-limit.ts";
 import type { HeaderChange, PathChange, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
 import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts";

@@ -2,8 +2,8 @@
  * AlwaysPullImages: each container pulls its image, so that a pod cannot use private images that others have brought to
  * the node. Off by default.
  */
-import { invalid, notSupported } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { invalid, notSupported } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin } from "../plugin.ts";
 import { bringsImages, imagesOf } from "../pod-images.ts";
 

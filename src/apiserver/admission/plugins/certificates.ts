@@ -3,8 +3,8 @@
  * signer. CertificateSubjectRestriction: no client certificates for the group `system:masters`, nor for the groups of
  * the cluster's own parts.
  */
-import { forbidden, readRequestedCertificate, semanticallyEqual } from "../../../api/index.ts";
-import type { CertificateSigningRequest } from "../../../api/types/certificates.v1.ts";
+import { forbidden, readRequestedCertificate, semanticallyEqual } from "#api/index.ts";
+import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { ownGroupPrefix } from "../../authn/token-authenticator.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
 

@@ -3,8 +3,8 @@
  * reservations need `resourceclaims/binding`. The status of devices needs `resourceclaims/driver`, for the driver's own
  * node or for all nodes.
  */
-import { forbiddenField, invalid, semanticallyEqual, type FieldError } from "../../../api/index.ts";
-import type { AllocatedDeviceStatus, AllocationResult, ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { forbiddenField, invalid, semanticallyEqual, type FieldError } from "#api/index.ts";
+import type { AllocatedDeviceStatus, AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
 import { denial, type ResourceAttributes } from "../../authz/attributes.ts";
 import type { UserInfo } from "../../types.ts";
 import { adminAccessProblem } from "./device-requests.ts";

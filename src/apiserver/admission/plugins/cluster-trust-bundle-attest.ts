@@ -1,5 +1,5 @@
 /** ClusterTrustBundleAttest: to write a bundle of a signer takes the verb `attest` on that signer. */
-import { forbidden, type KubeObject, semanticallyEqual } from "../../../api/index.ts";
+import { forbidden, type KubeObject, semanticallyEqual } from "#api/index.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 import { isPermitted, signerOf } from "./certificates.ts";
 

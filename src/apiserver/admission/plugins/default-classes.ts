@@ -2,9 +2,9 @@
  * DefaultStorageClass and DefaultIngressClass: claims and Ingresses without a class get the default one, if there is
  * one.
  */
-import { defaultClassOf, defaultStorageClassOf, type ResourceName } from "../../../api/index.ts";
-import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
-import type { Ingress } from "../../../api/types/networking.v1.ts";
+import { defaultClassOf, defaultStorageClassOf, type ResourceName } from "#api/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
 
 export function defaultStorageClass({ list }: PluginContext): AdmissionPlugin {

@@ -1,7 +1,7 @@
 /**
  * DefaultTolerationSeconds: without tolerations of their own, pods stay on a not ready or unreachable node for a while.
  */
-import type { Pod, Toleration } from "../../../api/types/core.v1.ts";
+import type { Pod, Toleration } from "#api/types/core.v1.ts";
 import { forResource, type AdmissionPlugin } from "../plugin.ts";
 
 const taints = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];

@@ -2,8 +2,8 @@
  * DenyServiceExternalIPs: no new `externalIPs` in Services, since those can take traffic that is meant for others.
  * Addresses that a Service already has may stay. Off by default.
  */
-import { forbidden } from "../../../api/index.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
+import { forbidden } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { forResource, type AdmissionPlugin } from "../plugin.ts";
 

@@ -2,15 +2,15 @@
  * DeviceRequests: selectors in ResourceClaims and DeviceClasses must be valid CEL, and admin access to devices that are
  * in use needs a label on the namespace.
  */
-import { forbiddenField, invalid, invalidValue, type FieldError, type KubeObject } from "../../../api/index.ts";
+import { forbiddenField, invalid, invalidValue, type FieldError, type KubeObject } from "#api/index.ts";
 import type {
   DeviceClass,
   DeviceRequest,
   DeviceSelector,
   ResourceClaim,
   ResourceClaimTemplate,
-} from "../../../api/types/resource.v1.ts";
-import { compile, deviceEnvironment, formatType } from "../../../api/cel/index.ts";
+} from "#api/types/resource.v1.ts";
+import { compile, deviceEnvironment, formatType } from "#api/cel/index.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 
 const adminLabel = "resource.kubernetes.io/admin-access";

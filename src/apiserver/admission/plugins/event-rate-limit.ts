@@ -2,11 +2,11 @@
  * EventRateLimit: limits how many Events are written, so that a flood of them cannot fill the store. Off by default, and
  * needs a configuration: upstream's `Configuration` of `eventratelimit.admission.k8s.io/v1alpha1`.
  */
-import { invalidValue, notSupported, tooManyRequests } from "../../../api/index.ts";
-import { configurationKind } from "../../../api/crd/index.ts";
-import type { Event } from "../../../api/types/core.v1.ts";
-import type { Event as NewEvent } from "../../../api/types/events.v1.ts";
-import { TokenBuckets } from "../../../lib/base/index.ts";
+import { invalidValue, notSupported, tooManyRequests } from "#api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
+import type { Event } from "#api/types/core.v1.ts";
+import type { Event as NewEvent } from "#api/types/events.v1.ts";
+import { TokenBuckets } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 
 /** By type: what has a rate of its own. */

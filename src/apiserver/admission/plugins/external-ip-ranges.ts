@@ -3,9 +3,9 @@
  * could take traffic that is meant for the nodes or for machines outside the cluster (CVE-2020-8554). Addresses that a
  * Service already has may stay.
  */
-import { forbidden } from "../../../api/index.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
-import { type Cidr, cidrContains, parseIp } from "../../../lib/base/index.ts";
+import { forbidden } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import { type Cidr, cidrContains, parseIp } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 

@@ -2,9 +2,9 @@
  * ImagePolicyWebhook: another server decides whether the images of a pod may run. Off by default, and needs the
  * configuration `imagePolicy` with the kubeconfig of that server.
  */
-import { forbidden } from "../../../api/index.ts";
-import { configurationKind } from "../../../api/crd/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { forbidden } from "#api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { AnswerCache } from "../../outbound/answer-cache.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";

@@ -2,7 +2,7 @@
  * IngressHosts: refuses a write by which an Ingress or a route would take a host from a younger one of another namespace. A new
  * Ingress or route is the youngest, and only gets an Event or a condition. A new Gateway can have old routes.
  */
-import { forbidden, type Gateway, gatewayGroup, type KubeObject } from "../../../api/index.ts";
+import { forbidden, type Gateway, gatewayGroup, type KubeObject } from "#api/index.ts";
 import {
   addedClaims,
   claimsOf,
@@ -10,8 +10,8 @@ import {
   type HostObjects,
   isServedGateway,
   servedIngresses,
-} from "../../../api/routing/index.ts";
-import type { Ingress } from "../../../api/types/networking.v1.ts";
+} from "#api/routing/index.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 

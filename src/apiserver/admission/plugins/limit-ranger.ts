@@ -1,6 +1,6 @@
 /** LimitRanger: sets the defaults of the namespace's LimitRanges, and refuses pods and claims outside their limits. */
-import { forbidden, type KubeObject } from "../../../api/index.ts";
-import type { LimitRange, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
+import { forbidden, type KubeObject } from "#api/index.ts";
+import type { LimitRange, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { applyLimitDefaults, claimProblems, podProblems } from "./limit-ranges.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
+import type { LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { applyLimitDefaults, claimProblems, podProblems } from "./limit-ranges.ts";
 
 const range = (...limits: LimitRangeItem[]): LimitRange => ({ metadata: { name: "r" }, spec: { limits } });

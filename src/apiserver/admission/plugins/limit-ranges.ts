@@ -7,8 +7,8 @@ import {
   tryParseQuantity,
   type Amounts,
   type Quantity,
-} from "../../../api/index.ts";
-import type { Container, LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Container, LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 
 const annotation = "kubernetes.io/limit-ranger";
 

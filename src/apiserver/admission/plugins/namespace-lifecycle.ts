@@ -1,6 +1,6 @@
 /** NamespaceLifecycle: no new objects in a missing or terminating namespace; some namespaces cannot be deleted. */
-import { ApiError, forbidden, notFound } from "../../../api/index.ts";
-import type { Namespace } from "../../../api/types/core.v1.ts";
+import { ApiError, forbidden, notFound } from "#api/index.ts";
+import type { Namespace } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 

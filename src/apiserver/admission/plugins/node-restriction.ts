@@ -11,10 +11,10 @@ import {
   readRequestedCertificate,
   semanticallyEqual,
   workerImagePrefix,
-} from "../../../api/index.ts";
-import type { CertificateSigningRequest, PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
-import type { Node, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
-import type { ResourceSlice } from "../../../api/types/resource.v1.ts";
+} from "#api/index.ts";
+import type { CertificateSigningRequest, PodCertificateRequest } from "#api/types/certificates.v1.ts";
+import type { Node, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import type { ResourceSlice } from "#api/types/resource.v1.ts";
 import { nodeNameOf } from "../../authz/node-authorizer.ts";
 import { podReferences } from "../../authz/pod-references.ts";
 import type { UserInfo } from "../../types.ts";

@@ -3,8 +3,8 @@
  * takes the right to delete the object, and `blockOwnerDeletion` the right to set finalizers on the owner. Off by
  * default.
  */
-import { forbidden, type KubeObject } from "../../../api/index.ts";
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
+import { forbidden, type KubeObject } from "#api/index.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 

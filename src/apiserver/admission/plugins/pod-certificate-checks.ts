@@ -1,14 +1,7 @@
 /** The rules of PodCertificateRequests that pure validation cannot check: a signature, the time, and the user. */
-import {
-  type FieldError,
-  forbiddenField,
-  invalid,
-  invalidValue,
-  parseTime,
-  semanticallyEqual,
-} from "../../../api/index.ts";
-import type { PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
-import { isSignedByOwnKey } from "../../../lib/pki/index.ts";
+import { type FieldError, forbiddenField, invalid, invalidValue, parseTime, semanticallyEqual } from "#api/index.ts";
+import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
+import { isSignedByOwnKey } from "#lib/pki/index.ts";
 import { nameOf } from "../../registry/update-strategy.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "../plugin.ts";
 import { isPermitted } from "./certificates.ts";

@@ -1,13 +1,6 @@
 /** PodResizeValidator: refuses a resize that the pod's node could not hold even if it were empty. */
-import {
-  ApiError,
-  forbidden,
-  parseQuantity,
-  podAmounts,
-  quantityMilliValue,
-  quantityValue,
-} from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { ApiError, forbidden, parseQuantity, podAmounts, quantityMilliValue, quantityValue } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 
 const pods = { group: "", resource: "pods" };

@@ -2,7 +2,7 @@
  * PodTopologyLabels: a pod that is bound to a node gets the node's zone and region labels, so that its containers can
  * read them with the downward API. The labels go onto the Binding; the binding handler copies them to the pod.
  */
-import type { Binding, Pod } from "../../../api/types/core.v1.ts";
+import type { Binding, Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 
 const topologyLabels = ["topology.kubernetes.io/zone", "topology.kubernetes.io/region"] as const;

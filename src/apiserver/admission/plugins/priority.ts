@@ -1,7 +1,7 @@
 /** Priority: pods get the value and preemption policy of their PriorityClass. At most one class can be the default. */
-import { forbidden } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PriorityClass } from "../../../api/types/scheduling.v1.ts";
+import { forbidden } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 

@@ -2,8 +2,8 @@
  * RBACEscalation: users cannot grant rights that they do not hold. To write a role takes all rights in it, or the verb
  * `escalate`. To write a binding takes all rights of its role, or the verb `bind` on the role.
  */
-import { forbidden, notFound, semanticallyEqual, type KubeObject } from "../../../api/index.ts";
-import type { ClusterRole, PolicyRule, Role, RoleBinding, RoleRef } from "../../../api/types/rbac.v1.ts";
+import { forbidden, notFound, semanticallyEqual, type KubeObject } from "#api/index.ts";
+import type { ClusterRole, PolicyRule, Role, RoleBinding, RoleRef } from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "../../authz/rbac-index.ts";
 import { compactRules, missingRules, quotedList, ruleText } from "../../authz/rule-cover.ts";
 import { resourceName } from "../../registry/keys.ts";

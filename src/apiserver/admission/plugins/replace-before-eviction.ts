@@ -2,9 +2,9 @@
  * `kubun.dev/replace-before-eviction`: a pod on a cordoned node is evicted only when its ReplicaSet has all its pods elsewhere.
  * The ReplicaSet controller starts them. `kubectl drain` repeats a refused eviction, as it does for a disruption budget.
  */
-import { controllerOf, isConditionTrue, rolloutSetting, tooManyRequests } from "../../../api/index.ts";
-import type { ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { controllerOf, isConditionTrue, rolloutSetting, tooManyRequests } from "#api/index.ts";
+import type { ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 
 const pods = { group: "", resource: "pods" };

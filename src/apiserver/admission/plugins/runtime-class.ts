@@ -1,8 +1,8 @@
 /** RuntimeClass: pods get the overhead, node selector and tolerations of their RuntimeClass. */
-import { forbidden, semanticallyEqual } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { RuntimeClass } from "../../../api/types/node.v1.ts";
-import { cloneJson } from "../../../lib/base/index.ts";
+import { forbidden, semanticallyEqual } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { RuntimeClass } from "#api/types/node.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
 
 const podResource = { group: "", resource: "pods" };

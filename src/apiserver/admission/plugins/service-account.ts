@@ -2,9 +2,9 @@
  * ServiceAccount: every pod gets a ServiceAccount of its namespace and, unless that is switched off, a volume with its
  * token.
  */
-import { mirrorAnnotation, forbidden } from "../../../api/index.ts";
-import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "../../../api/types/core.v1.ts";
-import { cloneJson } from "../../../lib/base/index.ts";
+import { mirrorAnnotation, forbidden } from "#api/index.ts";
+import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
 
 const mountPath = "/var/run/secrets/kubernetes.io/serviceaccount";

@@ -1,5 +1,5 @@
 /** TaintNodesByCondition: a new node cannot run pods before the node controller has seen that it is ready. */
-import type { Node, Taint } from "../../../api/types/core.v1.ts";
+import type { Node, Taint } from "#api/types/core.v1.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
 const notReady: Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };

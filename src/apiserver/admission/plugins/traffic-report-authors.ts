@@ -2,7 +2,7 @@
  * TrafficReportAuthors: a worker can change only the reports of its own proxies in the status of a ServiceTraffic. All
  * proxies have one user name, but the certificates of a worker have a group with the name of their node.
  */
-import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "../../../api/index.ts";
+import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "#api/index.ts";
 import { workerOf } from "../../authn/worker-group.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 

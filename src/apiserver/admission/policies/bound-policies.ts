@@ -1,11 +1,11 @@
 /** Admission policies with their bindings. Policies are compiled when they are written, not when a request comes. */
-import type { KubeObject, ResourceDefinition } from "../../../api/index.ts";
+import type { KubeObject, ResourceDefinition } from "#api/index.ts";
 import type {
   MatchResources,
   NamedRuleWithOperations,
   ParamKind,
   ParamRef,
-} from "../../../api/types/admissionregistration.v1.ts";
+} from "#api/types/admissionregistration.v1.ts";
 import { type MatchCriteria, configurationGroup, criteriaOf, matchExceptNamespace } from "../matching.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
 import { type Sources, sources } from "../static/sources.ts";

@@ -1,5 +1,5 @@
 /** Which bindings apply a policy to a request, and with which parameters. */
-import type { KubeObject, ResourceDefinition } from "../../../api/index.ts";
+import type { KubeObject, ResourceDefinition } from "#api/index.ts";
 import { matchRequest, namespaceOf } from "../matching.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
 import type { Binding, BoundPolicy, Policy } from "./bound-policies.ts";

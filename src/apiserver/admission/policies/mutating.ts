@@ -1,19 +1,16 @@
 /**
  * MutatingAdmissionPolicy: policies change the object one after the other. Each sees the changes of those before it.
  */
-import { assert, equalJson } from "../../../lib/base/index.ts";
-import { ApiError, forbidden, kinds, type KubeObject } from "../../../api/index.ts";
-import type {
-  MutatingAdmissionPolicy,
-  MutatingAdmissionPolicyBinding,
-} from "../../../api/types/admissionregistration.v1.ts";
+import { assert, equalJson } from "#lib/base/index.ts";
+import { ApiError, forbidden, kinds, type KubeObject } from "#api/index.ts";
+import type { MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
 import {
   type CompiledMutatingPolicy,
   compileMutatingPolicy,
   conditionsMatch,
   ExpressionError,
   mutate,
-} from "../../../api/policies/index.ts";
+} from "#api/policies/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";

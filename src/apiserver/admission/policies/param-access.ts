@@ -2,14 +2,14 @@
  * AdmissionPolicyParamAccess: to write a policy or a binding, a user must be allowed to read the parameter objects that
  * it names. Otherwise the messages and decisions of the policy would reveal their content.
  */
-import { equalJson } from "../../../lib/base/index.ts";
-import { forbiddenField, invalid } from "../../../api/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { forbiddenField, invalid } from "#api/index.ts";
 import type {
   MutatingAdmissionPolicy,
   MutatingAdmissionPolicyBinding,
   ParamKind,
   ParamRef,
-} from "../../../api/types/admissionregistration.v1.ts";
+} from "#api/types/admissionregistration.v1.ts";
 import type { UserInfo } from "../../types.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { configurationGroup } from "../matching.ts";

@@ -5,8 +5,8 @@ import {
   type ResourceDefinition,
   selectorFromLabelSelector,
   selectorMatches,
-} from "../../../api/index.ts";
-import type { ParamKind, ParamRef } from "../../../api/types/admissionregistration.v1.ts";
+} from "#api/index.ts";
+import type { ParamKind, ParamRef } from "#api/types/admissionregistration.v1.ts";
 import type { PluginContext } from "../plugin.ts";
 
 /** A policy or binding that cannot be evaluated as it is configured. The client gets the message. */

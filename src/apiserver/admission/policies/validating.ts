@@ -1,17 +1,17 @@
 /**
  * ValidatingAdmissionPolicy: evaluates policies, and does what their bindings say with failures: deny, warn or audit.
  */
-import { ApiError, forbidden, kinds, type ResourceDefinition } from "../../../api/index.ts";
+import { ApiError, forbidden, kinds, type ResourceDefinition } from "#api/index.ts";
 import type {
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
-} from "../../../api/types/admissionregistration.v1.ts";
-import type { Variables } from "../../../api/cel/index.ts";
+} from "#api/types/admissionregistration.v1.ts";
+import type { Variables } from "#api/cel/index.ts";
 import {
   type CompiledValidatingPolicy,
   compileValidatingPolicy,
   evaluateValidatingPolicy,
-} from "../../../api/policies/index.ts";
+} from "#api/policies/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";

@@ -1,5 +1,5 @@
 /** The folders of static manifests, read again and again. A folder with a mistake keeps its last valid objects. */
-import { type Cancel, repeat, type World } from "../../../lib/base/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { StaticFolder } from "../plugin.ts";
 import { parseManifests } from "./manifests.ts";
 

@@ -7,9 +7,9 @@ import {
   parseYamlDocuments,
   type ResourceDefinition,
   validateForCreate,
-} from "../../../api/index.ts";
-import { configurationRules, staticNameSuffix } from "../../../api/policies/index.ts";
-import type { ValidatingWebhookConfiguration } from "../../../api/types/admissionregistration.v1.ts";
+} from "#api/index.ts";
+import { configurationRules, staticNameSuffix } from "#api/policies/index.ts";
+import type { ValidatingWebhookConfiguration } from "#api/types/admissionregistration.v1.ts";
 import type { ManifestFile } from "../plugin.ts";
 import type { Binding, Policy } from "../policies/bound-policies.ts";
 

@@ -1,6 +1,6 @@
 /** Policies and webhooks have two sources: the folder that the plugin's configuration names, and the API. */
-import { configurationKind } from "../../../api/crd/index.ts";
-import { forbiddenField, invalidValue, type KubeObject, type ResourceDefinition } from "../../../api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
+import { forbiddenField, invalidValue, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type { AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
 
 export interface SourcesOptions<T> {

@@ -1,7 +1,7 @@
 /** Whether a webhook applies to a request, and the call with what follows from its answer or failure. */
-import { forbidden, internalError, timeout } from "../../../api/index.ts";
-import { conditionsMatch, ExpressionError } from "../../../api/policies/index.ts";
-import type { AdmissionResponse } from "../../../api/types/admission.v1.ts";
+import { forbidden, internalError, timeout } from "#api/index.ts";
+import { conditionsMatch, ExpressionError } from "#api/policies/index.ts";
+import type { AdmissionResponse } from "#api/types/admission.v1.ts";
 import type { WebhookCallResult } from "../../metrics.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { inTurns } from "../in-turns.ts";

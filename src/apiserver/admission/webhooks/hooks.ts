@@ -1,12 +1,12 @@
 /** The webhooks of all configurations, in the order in which they are called. */
-import type { ResourceDefinition } from "../../../api/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
 import type {
   MutatingWebhook,
   MutatingWebhookConfiguration,
   ValidatingWebhook,
   ValidatingWebhookConfiguration,
-} from "../../../api/types/admissionregistration.v1.ts";
-import { compileMatchConditions, environmentOf, type MatchConditions } from "../../../api/policies/index.ts";
+} from "#api/types/admissionregistration.v1.ts";
+import { compileMatchConditions, environmentOf, type MatchConditions } from "#api/policies/index.ts";
 import { type MatchCriteria, configurationGroup, criteriaOf } from "../matching.ts";
 import type { PluginContext } from "../plugin.ts";
 import { type Sources, sources } from "../static/sources.ts";

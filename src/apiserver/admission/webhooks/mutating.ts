@@ -2,8 +2,8 @@
  * MutatingAdmissionWebhook: the matching webhooks are called one after the other. Each sees the changes of those before
  * it. A webhook with `reinvocationPolicy: IfNeeded` is called again when the object has changed after its first call.
  */
-import { equalJson } from "../../../lib/base/index.ts";
-import { applyPatch, internalError, kinds, type KubeObject, type ResourceDefinition } from "../../../api/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { applyPatch, internalError, kinds, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound, type Reinvocation } from "../reinvocation.ts";

@@ -1,7 +1,7 @@
 /** AdmissionReview: the request to a webhook and its response. Pure. */
-import { ApiError, decodeParsed, type ResourceDefinition } from "../../../api/index.ts";
-import type { AdmissionResponse, AdmissionReview } from "../../../api/types/admission.v1.ts";
-import type { Status } from "../../../api/types/meta.v1.ts";
+import { ApiError, decodeParsed, type ResourceDefinition } from "#api/index.ts";
+import type { AdmissionResponse, AdmissionReview } from "#api/types/admission.v1.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import type { AdmissionRequest } from "../plugin.ts";
 import { kindOf } from "../kinds.ts";
 import { givenName, namespaceOf } from "../matching.ts";

@@ -1,5 +1,5 @@
 /** ValidatingAdmissionWebhook: all matching webhooks are called at the same time. One refusal refuses the request. */
-import { kinds } from "../../../api/index.ts";
+import { kinds } from "#api/index.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 import { callWebhook, matchWebhook, mayMatchWebhooks } from "./call-webhook.ts";
 import { type Hook, webhookSources } from "./hooks.ts";

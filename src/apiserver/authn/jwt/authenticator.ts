@@ -1,6 +1,6 @@
 /** Authenticates JWTs of the configured issuers, such as the id tokens of OpenID Connect. */
-import type { World } from "../../../lib/base/index.ts";
-import type { Transport } from "../../edge/http-transport.ts";
+import type { World } from "#lib/base/index.ts";
+import type { Transport } from "../../outbound/http-transport.ts";
 import { AnswerCache } from "../../outbound/answer-cache.ts";
 import type { UserInfo } from "../../types.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups } from "../token-authenticator.ts";

@@ -1,6 +1,6 @@
 /** Makes a user out of the claims of a JWT whose signature is valid. Pure. */
-import { boolType, fromJson, OutOfBudgetError, SharedBudget, toJson, type Variables } from "../../../api/cel/index.ts";
-import { type Expression, ExpressionError, run } from "../../../api/policies/index.ts";
+import { boolType, fromJson, OutOfBudgetError, SharedBudget, toJson, type Variables } from "#api/cel/index.ts";
+import { type Expression, ExpressionError, run } from "#api/policies/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { TokenError } from "../token-authenticator.ts";
 import { claimsType, compileClaims, compileUser, type JwtIssuer, userType } from "./issuer.ts";

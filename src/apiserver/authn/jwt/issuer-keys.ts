@@ -4,8 +4,8 @@
  *
  * No request waits longer than `patienceMs` for an issuer, and only requests with its tokens wait at all.
  */
-import { type Cancel, sleep, type World } from "../../../lib/base/index.ts";
-import type { Transport } from "../../edge/http-transport.ts";
+import { type Cancel, sleep, type World } from "#lib/base/index.ts";
+import type { Transport } from "../../outbound/http-transport.ts";
 import { exchange } from "../../outbound/exchange.ts";
 import { atUrl } from "../../outbound/target.ts";
 import { parseAnswer } from "../../outbound/webhook-client.ts";

@@ -6,7 +6,7 @@ import {
   type FieldError,
   invalidValue,
   required,
-} from "../../../api/index.ts";
+} from "#api/index.ts";
 import {
   type CelType,
   type Environment,
@@ -17,9 +17,9 @@ import {
   mapType,
   objectType,
   stringType,
-} from "../../../api/cel/index.ts";
-import type { JSONSchemaProps as Schema } from "../../../api/types/apiextensions.v1.ts";
-import { compileExpression, type Expression } from "../../../api/policies/index.ts";
+} from "#api/cel/index.ts";
+import type { JSONSchemaProps as Schema } from "#api/types/apiextensions.v1.ts";
+import { compileExpression, type Expression } from "#api/policies/index.ts";
 
 export interface JwtIssuer {
   readonly issuer: {

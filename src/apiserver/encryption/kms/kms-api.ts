@@ -1,5 +1,5 @@
 /** The gRPC interface of KMS plugins (k8s.io/kms, v2), and how upstream stores values that were encrypted with them. */
-import { bytes, type ClientMethod, int, list, message, type MessageOf, string } from "../../../lib/grpc/index.ts";
+import { bytes, type ClientMethod, int, list, message, type MessageOf, string } from "#lib/grpc/index.ts";
 
 const service = "/v2.KeyManagementService";
 

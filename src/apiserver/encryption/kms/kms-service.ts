@@ -1,6 +1,6 @@
 /** Calls a KMS plugin on its Unix socket. */
-import type { World } from "../../../lib/base/index.ts";
-import { callSocket } from "../../../lib/grpc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { callSocket } from "#lib/grpc/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
 import { decrypt, encrypt, status } from "./kms-api.ts";
 import type { KmsService } from "./kms-transformer.ts";

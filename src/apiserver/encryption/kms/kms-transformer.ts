@@ -7,9 +7,9 @@
  *
  * Times and limits are upstream's.
  */
-import { repeat, type World } from "../../../lib/base/index.ts";
+import { repeat, type World } from "#lib/base/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
-import { aesGcm, type Cipher, newKey, seededGcm } from "../edge/ciphers.ts";
+import { aesGcm, type Cipher, newKey, seededGcm } from "../ciphers.ts";
 import { bytesOf, startsWith, type Transformer } from "../transformer.ts";
 import { type Annotation, dekSourceTypes, EncryptedObject, type KmsStatus } from "./kms-api.ts";
 

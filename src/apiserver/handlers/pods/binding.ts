@@ -10,9 +10,9 @@ import {
   required,
   setCondition,
   type KubeObject,
-} from "../../../api/index.ts";
-import type { Binding, Pod, PodCondition } from "../../../api/types/core.v1.ts";
-import type { DeepReadonly } from "../../../lib/base/index.ts";
+} from "#api/index.ts";
+import type { Binding, Pod, PodCondition } from "#api/types/core.v1.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
 import { shallowCopyOf } from "../../registry/copy.ts";
 import { internalStrategy, prepareUpdate } from "../../registry/update-strategy.ts";
 import { decodeKind, isDryRun } from "../write/decode.ts";

@@ -2,9 +2,9 @@
  * `POST pods/x/eviction`: a deletion that a disruption budget may refuse. The budget, the pod's condition and the
  * deletion are one transaction, so an eviction that fails for whatever reason has changed nothing.
  */
-import { formatTime, methodNotAllowed, setCondition, type KubeObject } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { DeleteOptions } from "../../../api/types/meta.v1.ts";
+import { formatTime, methodNotAllowed, setCondition, type KubeObject } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { decodeKind, isDryRun } from "../write/decode.ts";
 import { deletionOf } from "../write/delete.ts";
 import { admitOwnKind, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";

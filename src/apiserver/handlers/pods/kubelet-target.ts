@@ -1,7 +1,7 @@
 /** The address of a node's kubelet, and the error if it cannot be reached. */
-import { joinHostPort } from "../../../lib/base/index.ts";
-import { ApiError, notFound, serviceUnavailable } from "../../../api/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import { ApiError, notFound, serviceUnavailable } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
 import type { ServerParts } from "../server-parts.ts";
 

@@ -1,5 +1,5 @@
 /** The options of `pods/log`. Pure. */
-import { badRequest, type FieldError, forbiddenField, invalid, invalidValue, parseTime } from "../../../api/index.ts";
+import { badRequest, type FieldError, forbiddenField, invalid, invalidValue, parseTime } from "#api/index.ts";
 import { isTrue } from "../../request-info.ts";
 
 const numbers = [

@@ -1,6 +1,6 @@
 /** Requests that are forwarded to the kubelet of a pod: logs, exec, attach, port-forward. */
-import { ApiError, badRequest, methodNotAllowed, type KubeObject, type Subresource } from "../../../api/index.ts";
-import type { Pod, PodExecOptions, PodPortForwardOptions } from "../../../api/types/core.v1.ts";
+import { ApiError, badRequest, methodNotAllowed, type KubeObject, type Subresource } from "#api/index.ts";
+import type { Pod, PodExecOptions, PodPortForwardOptions } from "#api/types/core.v1.ts";
 import type { RequestContext } from "../../context.ts";
 import { readText } from "../../outbound/exchange.ts";
 import { isTrue } from "../../request-info.ts";

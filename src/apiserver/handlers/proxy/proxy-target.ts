@@ -1,7 +1,7 @@
 /** The target of a request to `…/proxy`, from its path and the objects that it names. Pure. */
-import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort, withoutMapping } from "../../../lib/base/index.ts";
-import { badRequest, notFound, serviceUnavailable, type KubeObject } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort, withoutMapping } from "#lib/base/index.ts";
+import { badRequest, notFound, serviceUnavailable, type KubeObject } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { serviceAddresses, type Backends } from "../../outbound/target.ts";
 
 export interface ProxyName {

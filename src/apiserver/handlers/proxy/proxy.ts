@@ -2,13 +2,13 @@
  * `pods|services|nodes/x/proxy/…`: forwards requests to servers in the cluster, for clients that reach the API server
  * only (`kubectl proxy`, dashboards). Links in responses are rewritten, and browsers get pages in a sandbox.
  */
-import { joinHostPort } from "../../../lib/base/index.ts";
-import { methodNotAllowed, type KubeObject, type Subresource } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import { methodNotAllowed, type KubeObject, type Subresource } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { forwardedHeaders, responseHeaders } from "../../aggregation/headers.ts";
 import type { RequestContext } from "../../context.ts";
 import { sendToOne } from "../../outbound/failover.ts";
-import type { OutboundRequest } from "../../edge/http-transport.ts";
+import type { OutboundRequest } from "../../outbound/http-transport.ts";
 import { unavailable } from "../../outbound/unavailable.ts";
 import type { KubeletTarget } from "../../types.ts";
 import { kubeletOn, reachKubelet } from "../pods/kubelet-target.ts";

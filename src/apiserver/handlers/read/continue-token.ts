@@ -1,5 +1,5 @@
 /** The continue token of a list, in the format of upstream (base64url of JSON). Clients do not read it. */
-import { badRequest } from "../../../api/index.ts";
+import { badRequest } from "#api/index.ts";
 
 export interface ContinuePosition {
   /** -1: the current revision, so that the list may be inconsistent. */

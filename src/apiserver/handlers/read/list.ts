@@ -1,13 +1,13 @@
 /** LIST: from the cache, or from the store if the request names an exact revision. */
-import { ApiError, badRequest, expired, invalid, type FieldError } from "../../../api/index.ts";
-import type { ListMeta } from "../../../api/types/meta.v1.ts";
-import type { PastRangeResponse, RangeRequest } from "../../../store/mvcc/index.ts";
-import { StorageError } from "../../../store/mvcc/index.ts";
+import { ApiError, badRequest, expired, invalid, type FieldError } from "#api/index.ts";
+import type { ListMeta } from "#api/types/meta.v1.ts";
+import type { PastRangeResponse, RangeRequest } from "#store/mvcc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import { CacheEntry } from "../../cache/entry.ts";
 import { convertEntries } from "../../cache/custom-conversion.ts";
 import { select, type Selection } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
-import { checkReadable } from "../../encryption/index.ts";
+import { checkReadable } from "#apiserver/encryption/index.ts";
 import type { Turns } from "../../large/turns.ts";
 import { statusOfStorageError, tooLargeResourceVersion } from "../../registry/errors.ts";
 import { namespacePrefix, prefixEnd, resourcePrefix, resourceName } from "../../registry/keys.ts";

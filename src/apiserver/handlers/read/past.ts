@@ -2,10 +2,10 @@
  * Reads from history: `?at=<revision or time>` on get and list, and `?history` on one object. It needs the same
  * permission as reading the present object.
  */
-import { badRequest, formatMicroTime, notFound, serviceUnavailable } from "../../../api/index.ts";
-import type { Moment, Past, PointInTime } from "../../../store/mvcc/index.ts";
+import { badRequest, formatMicroTime, notFound, serviceUnavailable } from "#api/index.ts";
+import type { Moment, Past, PointInTime } from "#store/mvcc/index.ts";
 import { parametersOf } from "../../context.ts";
-import { checkReadable } from "../../encryption/index.ts";
+import { checkReadable } from "#apiserver/encryption/index.ts";
 import { mapPastErrors } from "../../registry/errors.ts";
 import { objectKey, resourcePrefix, resourceName } from "../../registry/keys.ts";
 import { isTrue } from "../../request-info.ts";

@@ -1,6 +1,6 @@
 /** WATCH: the first events, and the end of the watch. */
-import { expired, forbiddenField, invalid, notSupported, type FieldError } from "../../../api/index.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { expired, forbiddenField, invalid, notSupported, type FieldError } from "#api/index.ts";
+import type { World } from "#lib/base/index.ts";
 import {
   type WatchChunk,
   WatchStream,

@@ -12,12 +12,12 @@ import {
   type ResourceDefinition,
   type StructType,
   type WatchEventType,
-} from "../../../api/index.ts";
-import type { Status } from "../../../api/types/meta.v1.ts";
+} from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import type { EventEncoder } from "../../cache/entry.ts";
 import type { WatchEncoders } from "../../cache/watch-stream.ts";
 import { withoutOwners } from "../../registry/copy.ts";
-import { concatBytes, type DeepReadonly } from "../../../lib/base/index.ts";
+import { concatBytes, type DeepReadonly } from "#lib/base/index.ts";
 import { decodeWithoutOwners } from "../../registry/shortcuts/shared-objects.ts";
 import { encodeText, spliced, splicedWithoutKind, type Stored } from "../../registry/stored.ts";
 import type { Versions } from "../../registry/versions.ts";

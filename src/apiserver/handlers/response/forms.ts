@@ -1,6 +1,6 @@
 /** The documents for objects and lists: themselves, tables, or only their metadata. */
-import { groupVersion, type KubeObject, listKindOf, type ResourceDefinition } from "../../../api/index.ts";
-import type { ListMeta } from "../../../api/types/meta.v1.ts";
+import { groupVersion, type KubeObject, listKindOf, type ResourceDefinition } from "#api/index.ts";
+import type { ListMeta } from "#api/types/meta.v1.ts";
 import type { ObjectForm } from "./negotiate.ts";
 import { type IncludeObject, partialMetadata, tableOf } from "./table.ts";
 

@@ -7,8 +7,8 @@ import {
   type KubeObject,
   listKindOf,
   protobufMediaType,
-} from "../../../api/index.ts";
-import type { ListMeta } from "../../../api/types/meta.v1.ts";
+} from "#api/index.ts";
+import type { ListMeta } from "#api/types/meta.v1.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
 import type { Pause } from "../../large/turns.ts";
 import { encodeText } from "../../registry/stored.ts";

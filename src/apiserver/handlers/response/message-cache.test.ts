@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { kinds } from "../../../api/index.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { kinds } from "#api/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { CacheEntry } from "../../cache/entry.ts";
 import { MessageCache } from "./message-cache.ts";
 

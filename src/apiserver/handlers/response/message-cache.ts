@@ -2,8 +2,8 @@
  * The protobuf messages of objects that were listed in the last minute. Objects are stored as JSON, so a list as protobuf
  * parses and encodes each of them. Such lists come in crowds: after a restart, each client in Go asks for the same objects.
  */
-import type { ResourceDefinition } from "../../../api/index.ts";
-import type { Cancel, Clock } from "../../../lib/base/index.ts";
+import type { ResourceDefinition } from "#api/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
 
 const keptMs = 60_000;

@@ -1,5 +1,5 @@
 /** Content negotiation: the first type that the client accepts and the server can produce. */
-import { jsonMediaType, notAcceptable, protobufMediaType, yamlMediaType } from "../../../api/index.ts";
+import { jsonMediaType, notAcceptable, protobufMediaType, yamlMediaType } from "#api/index.ts";
 
 export interface MediaType {
   readonly type: string;

@@ -2,8 +2,8 @@
  * Watches and followed logs over a WebSocket, as fabric8's client for Java asks for them. Each event is one text message.
  * Logs come in binary messages, or in base64 with the protocol `base64.binary.k8s.io`.
  */
-import { offeredProtocols } from "../../../api/index.ts";
-import { acceptKeyOf, concatBytes, createWebSocket, type WebSocketConnection } from "../../../lib/base/index.ts";
+import { offeredProtocols } from "#api/index.ts";
+import { acceptKeyOf, concatBytes, createWebSocket, type WebSocketConnection } from "#lib/base/index.ts";
 import type { RequestContext } from "../../context.ts";
 import type { Tunnel } from "../../types.ts";
 

@@ -1,5 +1,5 @@
 /** Responses with single objects, lists and Statuses. */
-import { concatBytes } from "../../../lib/base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import {
   typeOfObject,
   localResponse,
@@ -7,8 +7,8 @@ import {
   type ApiError,
   type KubeObject,
   type ResourceDefinition,
-} from "../../../api/index.ts";
-import type { ListMeta, Status } from "../../../api/types/meta.v1.ts";
+} from "#api/index.ts";
+import type { ListMeta, Status } from "#api/types/meta.v1.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
 import type { RequestContext } from "../../context.ts";
 import type { StoredObject } from "../../registry/object-store.ts";

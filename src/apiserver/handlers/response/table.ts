@@ -1,6 +1,6 @@
 /** Tables, as `kubectl get` prints them. */
-import { fallbackColumns, type KubeObject, type ResourceDefinition, type TableColumn } from "../../../api/index.ts";
-import type { ListMeta } from "../../../api/types/meta.v1.ts";
+import { fallbackColumns, type KubeObject, type ResourceDefinition, type TableColumn } from "#api/index.ts";
+import type { ListMeta } from "#api/types/meta.v1.ts";
 
 export type IncludeObject = "None" | "Metadata" | "Object";
 

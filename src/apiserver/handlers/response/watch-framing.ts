@@ -1,6 +1,6 @@
 /** Separates events in the stream of a watch: JSON by newline, protobuf by length. */
-import { encodeWatchFrame, type WatchEventType } from "../../../api/index.ts";
-import { concatBytes } from "../../../lib/base/index.ts";
+import { encodeWatchFrame, type WatchEventType } from "#api/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import { encodeText } from "../../registry/stored.ts";
 
 export interface Framing {

@@ -7,14 +7,14 @@ import {
   readConfiguration,
   type Configuration,
   type KubeObject,
-} from "../../../api/index.ts";
+} from "#api/index.ts";
 import { denial, requiredAttributes } from "../../authz/attributes.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
 import { addWarning, type RequestContext } from "../../context.ts";
 import type { StoredObject } from "../../registry/object-store.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { UpdateStrategy } from "../../registry/update-strategy.ts";
-import type { DeepReadonly } from "../../../lib/base/index.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
 import { fieldValidationOf, isDryRun } from "./decode.ts";
 import { checkPatchOptions } from "./field-manager.ts";
 import {

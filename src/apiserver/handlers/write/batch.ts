@@ -10,8 +10,8 @@ import {
   methodNotAllowed,
   sentLocalObject,
   acceptsLocalObjects,
-} from "../../../api/index.ts";
-import { concatBytes } from "../../../lib/base/index.ts";
+} from "#api/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import type { TimeLimit } from "../../time-limit.ts";
 import { type BatchItem, readBody, type RequestContext } from "../../context.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "../../request-info.ts";

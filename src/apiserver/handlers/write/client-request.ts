@@ -1,5 +1,5 @@
 /** The client's request behind a write, for admission. */
-import type { DeleteOptions } from "../../../api/types/meta.v1.ts";
+import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import type { ClientRequest } from "../../admission/plugin.ts";
 import type { RequestContext } from "../../context.ts";
 import type { ResourceRequestInfo } from "../../request-info.ts";

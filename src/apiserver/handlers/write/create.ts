@@ -1,5 +1,5 @@
 /** POST of a new object. */
-import type { KubeObject } from "../../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { SentObject } from "../../registry/shortcuts/template-cache.ts";
 import type { StoredObject } from "../../registry/object-store.ts";
 import { decodeObject, isDryRun } from "./decode.ts";

@@ -1,5 +1,5 @@
 /** Reads request bodies. `fieldValidation` decides how strictly. */
-import { cloneJson } from "../../../lib/base/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import {
   badRequest,
   decodeBody,
@@ -10,8 +10,8 @@ import {
   type KubeObject,
   type ResourceDefinition,
   type TypeReference,
-} from "../../../api/index.ts";
-import type { DeleteOptions } from "../../../api/types/meta.v1.ts";
+} from "#api/index.ts";
+import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
 import { addWarning, parametersOf, type RequestContext } from "../../context.ts";
 import { isTrue } from "../../request-info.ts";

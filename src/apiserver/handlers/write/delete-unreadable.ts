@@ -2,10 +2,10 @@
  * DELETE with `ignoreStoreReadErrorWithClusterBreakingPotential`: removes an object whose value cannot be decrypted. The
  * server knows neither its finalizers nor its dependents, so it considers none, and asks no admission plugin.
  */
-import { badRequest } from "../../../api/index.ts";
-import type { DeleteOptions } from "../../../api/types/meta.v1.ts";
+import { badRequest } from "#api/index.ts";
+import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { denial, requiredAttributes } from "../../authz/attributes.ts";
-import { isUnreadable } from "../../encryption/index.ts";
+import { isUnreadable } from "#apiserver/encryption/index.ts";
 import { mapStorageErrors } from "../../registry/errors.ts";
 import { objectKey, resourceName, resourcePrefix } from "../../registry/keys.ts";
 import type { ResourceRequest } from "../request.ts";

@@ -1,6 +1,6 @@
 /** DELETE of one object or of a collection. */
-import { badRequest, groupVersion, isReason, type ResourceDefinition } from "../../../api/index.ts";
-import type { DeleteOptions } from "../../../api/types/meta.v1.ts";
+import { badRequest, groupVersion, isReason, type ResourceDefinition } from "#api/index.ts";
+import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import type { Deletion } from "../../registry/object-store.ts";
 import { decodeDeleteOptions, isDryRun, unsafeOption } from "./decode.ts";
 import { deleteUnreadable } from "./delete-unreadable.ts";

@@ -1,5 +1,5 @@
 /** The field manager of a request, which becomes the owner of the fields that it writes. */
-import { forbiddenField, invalid, required, validateFieldManager } from "../../../api/index.ts";
+import { forbiddenField, invalid, required, validateFieldManager } from "#api/index.ts";
 import { parametersOf, type RequestContext } from "../../context.ts";
 import { isTrue } from "../../request-info.ts";
 import { optionsKind } from "./decode.ts";

@@ -1,12 +1,6 @@
 /** PATCH: the body is read once and applied to the present object, again after each conflict. */
-import { cloneJson } from "../../../lib/base/index.ts";
-import {
-  applyPatch,
-  type Decoded,
-  type KubeObject,
-  type ResourceDefinition,
-  type TypeReference,
-} from "../../../api/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { applyPatch, type Decoded, type KubeObject, type ResourceDefinition, type TypeReference } from "#api/index.ts";
 import { readAuditedBody } from "../../audit/bodies.ts";
 import type { RequestContext } from "../../context.ts";
 import { reportProblems } from "./decode.ts";

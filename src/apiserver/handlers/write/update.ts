@@ -1,6 +1,6 @@
 /** PUT of an object or of a subresource that has the object as its body. */
-import { isReason, type KubeObject } from "../../../api/index.ts";
-import { cloneJson } from "../../../lib/base/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import type { StoredObject } from "../../registry/object-store.ts";
 import type { UpdateStrategy } from "../../registry/update-strategy.ts";
 import { checkName, type ResourceRequest, setNamespace, writeRequest } from "../request.ts";

@@ -8,11 +8,11 @@ import {
   selectorMatches,
   type KubeObject,
   type ResourceDefinition,
-} from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodDisruptionBudget } from "../../../api/types/policy.v1.ts";
-import { KeyedLock } from "../../../lib/base/index.ts";
-import type { KeyValue, Storage } from "../../../store/mvcc/index.ts";
+} from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
+import { KeyedLock } from "#lib/base/index.ts";
+import type { KeyValue, Storage } from "#store/mvcc/index.ts";
 import { isUnhealthyPodExempt, needsNoBudget, spend } from "./disruption-rules.ts";
 import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, prefixEnd, resourcePrefix } from "../keys.ts";

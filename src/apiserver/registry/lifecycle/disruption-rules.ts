@@ -1,7 +1,7 @@
 /** Decides whether a PodDisruptionBudget allows the eviction of a pod. Pure. */
-import { forbidden, formatTime, isConditionTrue, setCondition, tooManyRequests } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodDisruptionBudget } from "../../../api/types/policy.v1.ts";
+import { forbidden, formatTime, isConditionTrue, setCondition, tooManyRequests } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 
 /** Evictions that one budget remembers until its controller has seen them. */
 const disruptedPodsMax = 2_000;

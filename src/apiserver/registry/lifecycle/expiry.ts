@@ -1,5 +1,5 @@
 /** Leases of the store for objects that expire. All objects written within a minute share a lease. */
-import type { Storage } from "../../../store/mvcc/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 
 const sharedMs = 60_000;
 

@@ -2,10 +2,10 @@
  * The IPAddress objects of Services. Creating one reserves the address, so no other allocator is needed. The transaction
  * that writes or deletes a Service does the same with its addresses.
  */
-import { conflict, groupVersion, type KubeObject, kinds, formatTime } from "../../../api/index.ts";
-import type { IPAddress } from "../../../api/types/networking.v1.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
-import { familyOf, type World } from "../../../lib/base/index.ts";
+import { conflict, groupVersion, type KubeObject, kinds, formatTime } from "#api/index.ts";
+import type { IPAddress } from "#api/types/networking.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import { familyOf, type World } from "#lib/base/index.ts";
 import type { CachedObjects } from "../../cache/cached-objects.ts";
 import { objectKey, resourcePrefix } from "../keys.ts";
 import { encodeStored } from "../stored.ts";

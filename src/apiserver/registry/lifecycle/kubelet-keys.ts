@@ -3,9 +3,9 @@
  * long as its key is among those of its node (`authn/client-certificates.ts`). The keys are written together with the
  * certificate, and deleted together with the Node.
  */
-import { readRequestedCertificate } from "../../../api/index.ts";
-import type { CertificateSigningRequest } from "../../../api/types/certificates.v1.ts";
-import type { Storage } from "../../../store/mvcc/index.ts";
+import { readRequestedCertificate } from "#api/index.ts";
+import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { kubeletKeysClaim } from "../keys.ts";
 import type { Claims, LifecycleRules } from "./rules.ts";
 

@@ -1,6 +1,6 @@
 /** A deleted namespace stays Terminating until the namespace controller has emptied it and removed its finalizer. */
-import { conflict, type KubeObject } from "../../../api/index.ts";
-import type { Namespace } from "../../../api/types/core.v1.ts";
+import { conflict, type KubeObject } from "#api/index.ts";
+import type { Namespace } from "#api/types/core.v1.ts";
 import type { LifecycleRules } from "./rules.ts";
 
 export const namespaceLifecycle: LifecycleRules = {

@@ -3,10 +3,10 @@
  * `status.used` is exact at each revision. Only the quota controller lowers it. Writers of one namespace on this server
  * wait for each other; those on other servers get a conflict.
  */
-import { checkQuota, forbidden, formatAmounts, type KubeObject, type ResourceDefinition } from "../../../api/index.ts";
-import type { ResourceQuota } from "../../../api/types/core.v1.ts";
-import { KeyedLock } from "../../../lib/base/index.ts";
-import type { Compare, KeyValue, Op, Storage } from "../../../store/mvcc/index.ts";
+import { checkQuota, forbidden, formatAmounts, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import type { ResourceQuota } from "#api/types/core.v1.ts";
+import { KeyedLock } from "#lib/base/index.ts";
+import type { Compare, KeyValue, Op, Storage } from "#store/mvcc/index.ts";
 import type { ResourceCache } from "../../cache/resource-cache.ts";
 import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, prefixEnd } from "../keys.ts";

@@ -1,6 +1,6 @@
 /** Rules of a few kinds besides the generic steps: unique claims, expiry, and conditions of deletion. */
-import type { ApiError, KubeObject } from "../../../api/index.ts";
-import type { Compare, Op } from "../../../store/mvcc/index.ts";
+import type { ApiError, KubeObject } from "#api/index.ts";
+import type { Compare, Op } from "#store/mvcc/index.ts";
 
 export interface LifecycleRules {
   readonly group: string;

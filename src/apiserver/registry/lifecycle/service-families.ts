@@ -1,7 +1,7 @@
 /** Which IP families a Service gets, from what it asks for and what the cluster has (KEP-563). Pure. */
-import { familyOf, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
-import { type FieldError, invalidValue } from "../../../api/index.ts";
-import type { ServiceSpec } from "../../../api/types/core.v1.ts";
+import { familyOf, ipFamilies, type IpFamily } from "#lib/base/index.ts";
+import { type FieldError, invalidValue } from "#api/index.ts";
+import type { ServiceSpec } from "#api/types/core.v1.ts";
 
 export type FamilyChoice =
   { readonly ipFamilies: IpFamily[]; readonly ipFamilyPolicy: string } | { readonly errors: readonly FieldError[] };

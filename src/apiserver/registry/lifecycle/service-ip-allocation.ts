@@ -14,17 +14,10 @@ import {
   type IpFamily,
   type Random,
   type World,
-} from "../../../lib/base/index.ts";
-import {
-  internalError,
-  invalid,
-  invalidValue,
-  type ApiError,
-  type FieldError,
-  type KubeObject,
-} from "../../../api/index.ts";
-import type { Service, ServicePort, ServiceSpec } from "../../../api/types/core.v1.ts";
-import type { Storage } from "../../../store/mvcc/index.ts";
+} from "#lib/base/index.ts";
+import { internalError, invalid, invalidValue, type ApiError, type FieldError, type KubeObject } from "#api/index.ts";
+import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
+import type { Storage } from "#store/mvcc/index.ts";
 import { nodePortClaim, nodePortClaims, prefixEnd } from "../keys.ts";
 import { addressKey, addressKeys, addressOf } from "./ip-addresses.ts";
 import { chooseFamilies } from "./service-families.ts";

@@ -1,7 +1,7 @@
 /** The ranges of ClusterIPs: those of the cluster, and those of all ServiceCIDRs that are ready. */
-import { isConditionTrue } from "../../../api/index.ts";
-import type { ServiceCIDR } from "../../../api/types/networking.v1.ts";
-import { type Cidr, cidrOf, formatCidr } from "../../../lib/base/index.ts";
+import { isConditionTrue } from "#api/index.ts";
+import type { ServiceCIDR } from "#api/types/networking.v1.ts";
+import { type Cidr, cidrOf, formatCidr } from "#lib/base/index.ts";
 import type { CachedObjects } from "../../cache/cached-objects.ts";
 
 export function serviceRanges(objects: CachedObjects, own: readonly Cidr[]): () => readonly Cidr[] {

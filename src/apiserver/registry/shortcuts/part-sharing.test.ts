@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { KubeObject } from "../../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { PartSharing } from "./part-sharing.ts";
 
 const owned = (name: string, rest: object): KubeObject => ({

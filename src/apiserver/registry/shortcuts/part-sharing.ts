@@ -2,8 +2,8 @@
  * Structural sharing: pods of one ReplicaSet differ in their names and little else. An object takes the parts that are
  * equal from the last object of the same owner, so that a thousand such pods need the memory of a few.
  */
-import type { KubeObject } from "../../../api/index.ts";
-import { BoundedCache } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { BoundedCache } from "#lib/base/index.ts";
 
 export class PartSharing {
   /** By uid of the owner: its newest object, whose times are the most likely to be equal. */

@@ -3,8 +3,8 @@
  * and the next writer within moments; all of them get the same object. Without this cache each would decode the bytes
  * again, with the same outcome.
  */
-import type { KubeObject } from "../../../api/index.ts";
-import { BoundedCache, shared, type DeepReadonly } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { BoundedCache, shared, type DeepReadonly } from "#lib/base/index.ts";
 import { decodeStored, encodeStored, type Stored } from "../stored.ts";
 import { PartSharing } from "./part-sharing.ts";
 

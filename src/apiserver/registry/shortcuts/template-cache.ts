@@ -4,8 +4,8 @@
  * first result is kept, and the next pods are copies of it: name, uid and time are their own, everything else is
  * shared, in memory and as bytes.
  */
-import { formatTime, type KubeObject } from "../../../api/index.ts";
-import { BoundedCache, concatBytes, type DeepReadonly, type Random } from "../../../lib/base/index.ts";
+import { formatTime, type KubeObject } from "#api/index.ts";
+import { BoundedCache, concatBytes, type DeepReadonly, type Random } from "#lib/base/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { generateName } from "../generate-name.ts";
 import { encodeStored, encodeText } from "../stored.ts";

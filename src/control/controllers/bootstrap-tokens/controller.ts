@@ -1,7 +1,7 @@
 /** Deletes bootstrap tokens at their end, and signs `cluster-info` with the others. */
-import { isReason, keyOf, semanticallyEqual } from "../../../api/index.ts";
-import type { ConfigMap } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isReason, keyOf, semanticallyEqual } from "#api/index.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { type ControllerContext, type ControllerDescriptor, watch } from "../controller.ts";
 import { deleteObject } from "../shared/writes.ts";
 import {

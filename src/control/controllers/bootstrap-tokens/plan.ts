@@ -2,10 +2,10 @@
  * Bootstrap tokens, and the ConfigMap `cluster-info` with which their owners find the cluster: a kubeconfig without
  * credentials, signed with each token. Pure.
  */
-import { joinHostPort } from "../../../lib/base/index.ts";
-import { dumpYaml, parseTime, parseYamlDocuments } from "../../../api/index.ts";
-import type { Secret } from "../../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import { dumpYaml, parseTime, parseYamlDocuments } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 
 export const bootstrapTokenSelector = "metadata.namespace=kube-system,type=bootstrap.kubernetes.io/token";
 

@@ -2,13 +2,10 @@
  * CertificateSigningRequests: the requests of the cluster's own kubelets are approved, approved requests for the
  * signers named `kubernetes.io/…` are signed, and old requests are deleted.
  */
-import { readRequestedCertificate, requestPem } from "../../../api/index.ts";
-import type { SubjectAccessReview } from "../../../api/types/authorization.v1.ts";
-import type {
-  CertificateSigningRequest,
-  CertificateSigningRequestCondition,
-} from "../../../api/types/certificates.v1.ts";
-import { resourceReferences, type Client } from "../../../api/client/index.ts";
+import { readRequestedCertificate, requestPem } from "#api/index.ts";
+import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
+import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "#api/types/certificates.v1.ts";
+import { resourceReferences, type Client } from "#api/client/index.ts";
 import {
   defineController,
   eventPermission,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import type { RequestedCertificate } from "../../../api/index.ts";
-import type { CertificateSigningRequest, KeyUsage } from "../../../api/types/certificates.v1.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
+import type { RequestedCertificate } from "#api/index.ts";
+import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificates.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import {
   awaitsSignature,
   clientApprovals,

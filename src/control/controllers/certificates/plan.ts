@@ -1,7 +1,7 @@
 /** Which certificate requests are approved automatically, signed and deleted. Pure. */
-import { parseTime, readRequestedCertificate, type RequestedCertificate } from "../../../api/index.ts";
-import type { CertificateSigningRequest } from "../../../api/types/certificates.v1.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
+import { parseTime, readRequestedCertificate, type RequestedCertificate } from "#api/index.ts";
+import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 
 export const kubeletClientSigner = "kubernetes.io/kube-apiserver-client-kubelet";
 export const kubeletServingSigner = "kubernetes.io/kubelet-serving";

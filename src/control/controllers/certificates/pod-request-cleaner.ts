@@ -1,6 +1,6 @@
 /** Deletes PodCertificateRequests after 15 minutes. By then the kubelet has its certificate, or makes a new request. */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { parseTime } from "../../../api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { parseTime } from "#api/index.ts";
 import { defineController } from "../controller.ts";
 import { deleteObject } from "../shared/writes.ts";
 

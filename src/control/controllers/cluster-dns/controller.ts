@@ -2,9 +2,9 @@
  * The Service `kube-dns`, by which programs find the cluster's DNS. Each node answers its address without rules of the
  * Service proxy, so DNS works whatever happens to the object. When it is deleted, it is created again.
  */
-import { isReason } from "../../../api/index.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 
 const { namespaces: namespaceResource, services: serviceResource } = resourceReferences;

@@ -1,7 +1,7 @@
 /**
  * ClusterRoles with an `aggregationRule` (`admin`, `edit`, `view`) get the rules of the ClusterRoles that it selects.
  */
-import { resourceReferences } from "../../../api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { unlessChanged } from "../shared/writes.ts";
 import { planRules } from "./plan.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { ClusterRole, PolicyRule } from "../../../api/types/rbac.v1.ts";
+import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
 import { planRules } from "./plan.ts";
 
 const rule = (resource: string): PolicyRule => ({ apiGroups: [""], resources: [resource], verbs: ["get"] });

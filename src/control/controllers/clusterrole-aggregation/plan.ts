@@ -1,6 +1,6 @@
 /** The rules of a ClusterRole with an aggregationRule: those of all ClusterRoles that its selectors match. */
-import { selectorFromLabelSelector, selectorMatches, semanticallyEqual } from "../../../api/index.ts";
-import type { ClusterRole, PolicyRule } from "../../../api/types/rbac.v1.ts";
+import { selectorFromLabelSelector, selectorMatches, semanticallyEqual } from "#api/index.ts";
+import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
 
 /** Undefined if the role has no aggregationRule, or has the right rules already. */
 export function planRules(role: ClusterRole, all: Iterable<ClusterRole>): PolicyRule[] | undefined {

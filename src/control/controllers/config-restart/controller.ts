@@ -1,8 +1,8 @@
 /** Rolls a workload out again when a ConfigMap or Secret of its pods changes (`kubun.dev/restart-on-change`). */
-import { type Client, type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
-import { canonicalJson, formatMicroTime, keyOf, type KubeObject, rolloutSetting } from "../../../api/index.ts";
-import type { ConfigMap, PodTemplateSpec } from "../../../api/types/core.v1.ts";
-import { equalJson } from "../../../lib/base/index.ts";
+import { type Client, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { canonicalJson, formatMicroTime, keyOf, type KubeObject, rolloutSetting } from "#api/index.ts";
+import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { type ControllerDescriptor, defineController, eventPermission, watch } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 import { checksumsAnnotation, compareChecksums, parseChecksums, sourcesOf } from "./plan.ts";

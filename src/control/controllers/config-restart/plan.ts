@@ -1,6 +1,6 @@
 /** Which ConfigMaps and Secrets a pod template uses, and whether one of them has changed. Pure. */
-import type { PodTemplateSpec } from "../../../api/types/core.v1.ts";
-import { isJsonObject } from "../../../lib/base/index.ts";
+import type { PodTemplateSpec } from "#api/types/core.v1.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 /** On the workload: a checksum for each source, as JSON. */
 export const checksumsAnnotation = "kubun.dev/config-checksums";

@@ -1,7 +1,7 @@
 /** Creates Jobs when CronJobs are due. */
-import { isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "../../../api/index.ts";
-import type { CronJob, Job } from "../../../api/types/batch.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "#api/index.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { errorText } from "../shared/failures.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";

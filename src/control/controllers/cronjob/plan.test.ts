@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { formatTime } from "../../../api/index.ts";
-import type { CronJob, CronJobSpec, CronJobStatus, Job } from "../../../api/types/batch.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { CronJob, CronJobSpec, CronJobStatus, Job } from "#api/types/batch.v1.ts";
 import { planCronJob } from "./plan.ts";
 
 const at = (time: string): number => Date.parse(`2026-12-17T${time}Z`);

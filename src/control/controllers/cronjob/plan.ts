@@ -1,9 +1,9 @@
 /** Whether a CronJob creates a Job now, which old Jobs it deletes, and when it has to be looked at again. Pure. */
-import { findCondition, formatTime, newControllerRef, nextTime, parseSchedule, parseTime } from "../../../api/index.ts";
-import type { Schedule } from "../../../api/index.ts";
-import type { CronJob, CronJobStatus, Job } from "../../../api/types/batch.v1.ts";
-import type { ObjectReference } from "../../../api/types/core.v1.ts";
-import { isFromFuture } from "../../../lib/base/index.ts";
+import { findCondition, formatTime, newControllerRef, nextTime, parseSchedule, parseTime } from "#api/index.ts";
+import type { Schedule } from "#api/index.ts";
+import type { CronJob, CronJobStatus, Job } from "#api/types/batch.v1.ts";
+import type { ObjectReference } from "#api/types/core.v1.ts";
+import { isFromFuture } from "#lib/base/index.ts";
 
 const timestampAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 

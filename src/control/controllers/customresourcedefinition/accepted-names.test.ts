@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type { Client } from "../../../api/client/index.ts";
-import type { CustomResourceDefinition } from "../../../api/types/apiextensions.v1.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import type { Client } from "#api/client/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { AcceptedNames } from "./accepted-names.ts";
 
 const definition = (name: string, plural: string, resourceVersion = "1"): CustomResourceDefinition => ({

@@ -2,10 +2,10 @@
  * The names that the definitions of custom resources have taken, by definition. A definition can be megabytes, most of
  * them schemas, so there is no informer with whole definitions.
  */
-import { formatTime, isConditionTrue } from "../../../api/index.ts";
-import type { CustomResourceDefinition, CustomResourceDefinitionStatus } from "../../../api/types/apiextensions.v1.ts";
-import { resourceReferences, type Client } from "../../../api/client/index.ts";
-import { type Clock, equalJson } from "../../../lib/base/index.ts";
+import { formatTime, isConditionTrue } from "#api/index.ts";
+import type { CustomResourceDefinition, CustomResourceDefinitionStatus } from "#api/types/apiextensions.v1.ts";
+import { resourceReferences, type Client } from "#api/client/index.ts";
+import { type Clock, equalJson } from "#lib/base/index.ts";
 import { planStatus, type Names } from "./plan.ts";
 
 const pageMax = 50;

@@ -1,14 +1,14 @@
 /** Accepts the names of custom resources, and deletes the objects of a definition before the definition itself. */
-import { equalJson } from "../../../lib/base/index.ts";
-import { formatTime, isConditionTrue, type KubeObject, setCondition } from "../../../api/index.ts";
-import type { CustomResourceDefinition } from "../../../api/types/apiextensions.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { formatTime, isConditionTrue, type KubeObject, setCondition } from "#api/index.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import {
   collectionPath,
   resourceReferences,
   type Client,
   type ReconcileResult,
   type ResourceReference,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 import { watch, type ControllerContext, type ControllerDescriptor, type ControllerParts } from "../controller.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
 import { AcceptedNames } from "./accepted-names.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { CustomResourceDefinition, CustomResourceDefinitionNames } from "../../../api/types/apiextensions.v1.ts";
+import type { CustomResourceDefinition, CustomResourceDefinitionNames } from "#api/types/apiextensions.v1.ts";
 import { planStatus, type Names } from "./plan.ts";
 
 const names = (plural: string, kind: string, own: Names = {}): CustomResourceDefinitionNames => ({

@@ -5,13 +5,13 @@
  *   one name taken                all other names are accepted
  *   Established before            stays Established, also if new names are refused
  */
-import { type Approval, approvalOf, isConditionTrue, setCondition } from "../../../api/index.ts";
+import { type Approval, approvalOf, isConditionTrue, setCondition } from "#api/index.ts";
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionCondition,
   CustomResourceDefinitionNames,
   CustomResourceDefinitionStatus,
-} from "../../../api/types/apiextensions.v1.ts";
+} from "#api/types/apiextensions.v1.ts";
 
 export type Names = Partial<CustomResourceDefinitionNames>;
 

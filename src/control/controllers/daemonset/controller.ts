@@ -1,8 +1,8 @@
 /** Runs one pod of each DaemonSet on every node that matches it. */
-import { keyOf, semanticallyEqual } from "../../../api/index.ts";
-import type { DaemonSet } from "../../../api/types/apps.v1.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { keyOf, semanticallyEqual } from "#api/index.ts";
+import type { DaemonSet } from "#api/types/apps.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl } from "../shared/pod-control.ts";

@@ -1,8 +1,8 @@
 /** The pod of a DaemonSet for one node, and whether it may run there. Pure. */
-import { isTolerated, nodeTestFromPod } from "../../../api/index.ts";
-import type { ControllerRevision, DaemonSet } from "../../../api/types/apps.v1.ts";
-import type { Node, NodeSelector, Pod, PodSpec, Taint, Toleration } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isTolerated, nodeTestFromPod } from "#api/index.ts";
+import type { ControllerRevision, DaemonSet } from "#api/types/apps.v1.ts";
+import type { Node, NodeSelector, Pod, PodSpec, Taint, Toleration } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { hashOfRevision, podRevisionLabel, templateOf } from "../shared/revision-plan.ts";
 import { podFromTemplate } from "../shared/pod-control.ts";
 

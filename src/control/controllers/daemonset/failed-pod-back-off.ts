@@ -2,7 +2,7 @@
  * Waiting times before failed daemon pods are replaced. Each failure on a node doubles the time, from a second to 15
  * minutes. Without it, a pod that always fails would be created again at once, since it cannot run on another node.
  */
-import type { Clock } from "../../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 
 const firstMs = 1_000;
 const longestMs = 15 * 60_000;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { ControllerRevision, DaemonSet, DaemonSetSpec } from "../../../api/types/apps.v1.ts";
-import type { Node, NodeSpec, Pod } from "../../../api/types/core.v1.ts";
+import type { ControllerRevision, DaemonSet, DaemonSetSpec } from "#api/types/apps.v1.ts";
+import type { Node, NodeSpec, Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { newDaemonPod, placementOn, targetNodeOf } from "./daemon-pod.ts";
 import { FailedPodBackOff } from "./failed-pod-back-off.ts";

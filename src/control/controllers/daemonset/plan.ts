@@ -1,7 +1,7 @@
 /** Which pods of a DaemonSet are created and deleted now, node by node, and its status. Pure. */
-import { resolveIntOrPercent } from "../../../api/index.ts";
-import type { ControllerRevision, DaemonSet, DaemonSetStatus } from "../../../api/types/apps.v1.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { resolveIntOrPercent } from "#api/index.ts";
+import type { ControllerRevision, DaemonSet, DaemonSetStatus } from "#api/types/apps.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { newDaemonPod, placementOn, targetNodeOf, type Placement } from "./daemon-pod.ts";

@@ -1,8 +1,8 @@
 /** Rolls Deployments out: carries out what plan.ts decides, in an order in which an interruption does no harm. */
-import { controllerOf, isControlledBy, keyOf, selectorFromLabelSelector, selectorMatches } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { controllerOf, isControlledBy, keyOf, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { applyClaim } from "../shared/adoption.ts";
 import { claimChildren } from "../shared/claim.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { findCondition } from "../../../api/index.ts";
-import type { Deployment, DeploymentSpec, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { findCondition } from "#api/index.ts";
+import type { Deployment, DeploymentSpec, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { planDeployment, type DeploymentPlan } from "./plan.ts";
 import {
   availableOf,

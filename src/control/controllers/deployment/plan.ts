@@ -2,9 +2,9 @@
  * The next step of a Deployment: it may create the ReplicaSet of a new template, change sizes, and delete old
  * ReplicaSets. The events of these writes wake the controller, which then plans the next step. Pure.
  */
-import { rolloutGuardOf } from "../../../api/index.ts";
-import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { rolloutGuardOf } from "#api/index.ts";
+import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 import {
   compareRevisions,

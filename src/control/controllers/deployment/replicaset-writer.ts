@@ -1,8 +1,8 @@
 /** Creates, scales and deletes the ReplicaSets of Deployments, and reports it in events. */
-import { isNamespaceTerminating, isControlledBy, isReason, semanticallyEqual } from "../../../api/index.ts";
-import type { Deployment, DeploymentStatus, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import { resourceReferences, type Client, type EventRecorder, type OwnWrites } from "../../../api/client/index.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { isNamespaceTerminating, isControlledBy, isReason, semanticallyEqual } from "#api/index.ts";
+import type { Deployment, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
+import { resourceReferences, type Client, type EventRecorder, type OwnWrites } from "#api/client/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { errorText } from "../shared/failures.ts";
 import { deleteObject, writeStatus } from "../shared/writes.ts";
 import type { ReplicaSetUpdate } from "./plan.ts";

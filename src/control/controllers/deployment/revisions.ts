@@ -1,8 +1,8 @@
 /** The ReplicaSets of the templates of a Deployment, and their revision numbers. Pure. */
-import { cloneJson } from "../../../lib/base/index.ts";
-import { newControllerRef, podTemplateHash, rolloutGuardOf, semanticallyEqual } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { PodTemplateSpec } from "../../../api/types/core.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { newControllerRef, podTemplateHash, rolloutGuardOf, semanticallyEqual } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { checksumsAnnotation } from "../config-restart/plan.ts";
 import { compareAge, desiredReplicasAnnotation, maxReplicasAnnotation } from "./sizes.ts";
 

@@ -2,8 +2,8 @@
  * The sizes of a Deployment's ReplicaSets during a roll-out: how many pods each may have, and how many must be
  * available. Pure.
  */
-import { resolveIntOrPercent, semanticallyEqual } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
+import { resolveIntOrPercent, semanticallyEqual } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 
 export const desiredReplicasAnnotation = "deployment.kubernetes.io/desired-replicas";
 export const maxReplicasAnnotation = "deployment.kubernetes.io/max-replicas";

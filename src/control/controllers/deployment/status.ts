@@ -1,6 +1,6 @@
 /** A Deployment's status: counts, and the conditions Available, Progressing and ReplicaFailure. Pure. */
-import { findCondition, formatTime, parseTime } from "../../../api/index.ts";
-import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "../../../api/types/apps.v1.ts";
+import { findCondition, formatTime, parseTime } from "#api/index.ts";
+import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import { availableOf, maxUnavailableOf, replicasOf, sum, totalReplicas } from "./sizes.ts";
 
 /** The largest int32 means "no deadline", as upstream. */

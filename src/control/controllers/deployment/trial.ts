@@ -5,8 +5,8 @@
  *   step-0 ──► step-1 ──► … ──► the roll-out ──► (no annotation)        one step for each percentage of the canary
  *      └──────────┴──────────────────┴──► failed ──► step-0, if a user applies the same template again
  */
-import { type RolloutGuard, rolloutGuardOf } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
+import { type RolloutGuard, rolloutGuardOf } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { compareRevisions, type Revisions, trialAnnotation } from "./revisions.ts";
 import { isRollingUpdate, replicasOf, type Sizes, surelyAvailableOf } from "./sizes.ts";
 

@@ -1,15 +1,15 @@
 /**
  * Deletes pods that use a device with a NoExecute taint which their claim does not tolerate, or no longer tolerates.
  */
-import { keyOf, selectsDevice } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { keyOf, selectsDevice } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type {
   DeviceRequestAllocationResult,
   DeviceTaint,
   ResourceClaim,
   ResourceSlice,
-} from "../../../api/types/resource.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+} from "#api/types/resource.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { evictionTimeMs } from "../node/taints.ts";
 import { evictPod } from "../shared/disruption.ts";

@@ -2,10 +2,10 @@
  * Keeps the condition EvictionInProgress of DeviceTaintRules. For the effect `None` it says what `NoExecute` would do,
  * so that an administrator can try a selector first.
  */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { findCondition, formatTime, keyOf, selectsDevice, setCondition } from "../../../api/index.ts";
-import type { Condition } from "../../../api/types/meta.v1.ts";
-import type { DeviceTaintRule, ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { findCondition, formatTime, keyOf, selectsDevice, setCondition } from "#api/index.ts";
+import type { Condition } from "#api/types/meta.v1.ts";
+import type { DeviceTaintRule, ResourceClaim } from "#api/types/resource.v1.ts";
 import { defineController, watch } from "../controller.ts";
 import { evictionTimeMs } from "../node/taints.ts";
 import { writeStatus } from "../shared/writes.ts";

@@ -1,7 +1,7 @@
 /** Keeps the Endpoints object of each Service that has a selector. */
-import { isNamespaceTerminating, isReason, keyOf } from "../../../api/index.ts";
-import type { Endpoints, Service } from "../../../api/types/core.v1.ts";
-import { resourceReferences, type ReconcileResult } from "../../../api/client/index.ts";
+import { isNamespaceTerminating, isReason, keyOf } from "#api/index.ts";
+import type { Endpoints, Service } from "#api/types/core.v1.ts";
+import { resourceReferences, type ReconcileResult } from "#api/client/index.ts";
 import {
   eventPermission,
   watch,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Endpoints } from "../../../api/types/core.v1.ts";
+import type { Endpoints } from "#api/types/core.v1.ts";
 import { testPod, testService } from "../shared/test-objects.ts";
 import { addressesMax, planEndpoints } from "./plan.ts";
 

@@ -1,13 +1,6 @@
 /** The Endpoints object of a Service, for clients that do not use EndpointSlices. It has the first IP family only. Pure. */
-import { familiesOf, semanticallyEqual } from "../../../api/index.ts";
-import type {
-  EndpointAddress,
-  EndpointPort,
-  Endpoints,
-  EndpointSubset,
-  Pod,
-  Service,
-} from "../../../api/types/core.v1.ts";
+import { familiesOf, semanticallyEqual } from "#api/index.ts";
+import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset, Pod, Service } from "#api/types/core.v1.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 

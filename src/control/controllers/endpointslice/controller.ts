@@ -1,9 +1,9 @@
 /** Keeps the EndpointSlices of Services that have a selector. */
-import { isNamespaceTerminating, isReason, keyOf } from "../../../api/index.ts";
-import type { Node, Service } from "../../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
-import { equalJson } from "../../../lib/base/index.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { isNamespaceTerminating, isReason, keyOf } from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { errorText } from "../shared/failures.ts";
 import { byNodeName, indexPods } from "../shared/pods.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Pod, Service } from "../../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { testPod, testService, type PodFacts } from "../shared/test-objects.ts";
 import { planSlices } from "./plan.ts";
 import { endpointsMax } from "./slices.ts";

@@ -1,7 +1,7 @@
 /** The EndpointSlices of a Service, made from its pods. Pure. */
-import { familiesOf, newControllerRef } from "../../../api/index.ts";
-import type { Pod, Service } from "../../../api/types/core.v1.ts";
-import type { Endpoint, EndpointSlice } from "../../../api/types/discovery.v1.ts";
+import { familiesOf, newControllerRef } from "#api/index.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { isPodReady } from "../shared/pods.ts";
 import { headlessLabel, hostnameIn, isHeadless, mayBeEndpoint, podIpOf, portsOf } from "../shared/service-endpoints.ts";
 import { hintsFor } from "./hints.ts";

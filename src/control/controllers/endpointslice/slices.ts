@@ -2,9 +2,9 @@
  * Distributes endpoints over EndpointSlices. Present slices keep their valid endpoints, so a change of one endpoint needs a
  * write of one slice only. Pure.
  */
-import type { IpFamily } from "../../../lib/base/index.ts";
-import { type KubeObject, semanticallyEqual } from "../../../api/index.ts";
-import type { Endpoint, EndpointPort, EndpointSlice } from "../../../api/types/discovery.v1.ts";
+import type { IpFamily } from "#lib/base/index.ts";
+import { type KubeObject, semanticallyEqual } from "#api/index.ts";
+import type { Endpoint, EndpointPort, EndpointSlice } from "#api/types/discovery.v1.ts";
 
 /** Endpoints in one slice. */
 export const endpointsMax = 100;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Node } from "../../../api/types/core.v1.ts";
-import type { Endpoint } from "../../../api/types/discovery.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { Endpoint } from "#api/types/discovery.v1.ts";
 import { addTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
 
 /** Each letter is an endpoint in the zone of that name. Returns the zones of their hints, or the problem. */

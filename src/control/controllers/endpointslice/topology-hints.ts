@@ -2,9 +2,9 @@
  * Hints for Services with `service.kubernetes.io/topology-mode: Auto` (KEP-2433). Each zone gets a share of the endpoints that fits
  * its share of the processors, its own endpoints first. Pure.
  */
-import { quantityMilliValue, tryParseQuantity } from "../../../api/index.ts";
-import type { Node, Service } from "../../../api/types/core.v1.ts";
-import type { Endpoint } from "../../../api/types/discovery.v1.ts";
+import { quantityMilliValue, tryParseQuantity } from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import type { Endpoint } from "#api/types/discovery.v1.ts";
 import type { Group } from "./slices.ts";
 
 export const zoneLabel = "topology.kubernetes.io/zone";

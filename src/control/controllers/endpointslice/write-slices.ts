@@ -1,5 +1,5 @@
 /** Writes the changes of a plan for EndpointSlices. */
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
 import { deleteObject } from "../shared/writes.ts";
 import type { SlicePlan } from "./slices.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Endpoints } from "../../../api/types/core.v1.ts";
+import type { Endpoints } from "#api/types/core.v1.ts";
 import { testService } from "../shared/test-objects.ts";
 import { isMirrored, planMirror } from "./plan.ts";
 

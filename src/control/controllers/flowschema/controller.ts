@@ -1,5 +1,5 @@
 /** The condition Dangling of FlowSchemas: whether the priority level that they name exists. */
-import { resourceReferences } from "../../../api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { plannedStatus } from "./plan.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { FlowSchema } from "../../../api/types/flowcontrol.v1.ts";
+import type { FlowSchema } from "#api/types/flowcontrol.v1.ts";
 import { plannedStatus } from "./plan.ts";
 
 const schema: FlowSchema = { metadata: { name: "s" }, spec: { priorityLevelConfiguration: { name: "l" } } };

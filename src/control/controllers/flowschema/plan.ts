@@ -1,6 +1,6 @@
 /** Whether the priority level of a FlowSchema exists, as a condition. */
-import { formatTime } from "../../../api/index.ts";
-import type { FlowSchema, FlowSchemaStatus } from "../../../api/types/flowcontrol.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { FlowSchema, FlowSchemaStatus } from "#api/types/flowcontrol.v1.ts";
 
 /** Undefined if the status is right already. */
 export function plannedStatus(schema: FlowSchema, hasLevel: boolean, nowMs: number): FlowSchemaStatus | undefined {

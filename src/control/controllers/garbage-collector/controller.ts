@@ -1,7 +1,7 @@
 /** Deletes objects whose owners are gone, for all kinds that are served. Keys are uids. */
-import type { KubeObject } from "../../../api/index.ts";
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
-import type { Client, ReconcileResult } from "../../../api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
+import type { Client, ReconcileResult } from "#api/client/index.ts";
 import type { ControllerContext, ControllerDescriptor, ControllerParts } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 import { OwnerGraph, ownersOf, type GraphNode } from "./graph.ts";

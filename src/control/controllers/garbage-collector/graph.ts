@@ -1,8 +1,8 @@
 /** Objects and their owners, of all kinds, by uid. */
-import type { KubeObject } from "../../../api/index.ts";
-import type { ObjectMeta, OwnerReference } from "../../../api/types/meta.v1.ts";
-import { Table, equalJson } from "../../../lib/base/index.ts";
-import type { ResourceReference } from "../../../api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { ObjectMeta, OwnerReference } from "#api/types/meta.v1.ts";
+import { Table, equalJson } from "#lib/base/index.ts";
+import type { ResourceReference } from "#api/client/index.ts";
 
 export const foregroundFinalizer = "foregroundDeletion";
 export const orphanFinalizer = "orphan";

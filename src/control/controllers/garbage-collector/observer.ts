@@ -1,7 +1,7 @@
 /** Keeps the graph of owners up to date with the metadata of all objects of all kinds. */
-import type { KubeObject } from "../../../api/index.ts";
-import type { DiscoveredResource, Informer, InformerSet } from "../../../api/client/index.ts";
-import type { Cancel, Clock } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { DiscoveredResource, Informer, InformerSet } from "#api/client/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 import { supports, type ServedKinds } from "../shared/served-kinds.ts";
 import type { OwnerGraph } from "./graph.ts";
 import type { OwnerStates } from "./owner-states.ts";

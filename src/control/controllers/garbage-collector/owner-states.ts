@@ -1,7 +1,7 @@
 /** Whether the owners of an object exist: known from the graph, or else asked of the API server. */
-import { isReason, type KubeObject } from "../../../api/index.ts";
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
-import type { Client, DiscoveredResource, ResourceReference } from "../../../api/client/index.ts";
+import { isReason, type KubeObject } from "#api/index.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
+import type { Client, DiscoveredResource, ResourceReference } from "#api/client/index.ts";
 import { isWaitingForDependents, ownersOf, type GraphNode, type OwnerGraph } from "./graph.ts";
 import type { OwnerState } from "./plan.ts";
 

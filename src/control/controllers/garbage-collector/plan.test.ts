@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { ObjectMeta } from "../../../api/types/meta.v1.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { OwnerGraph, type GraphNode } from "./graph.ts";
 import { planCollection, type OwnerState } from "./plan.ts";
 

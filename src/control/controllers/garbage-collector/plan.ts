@@ -8,7 +8,7 @@
  *   all owners gone or going                is deleted
  *   any owner in an unknown state           stays
  */
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
 import {
   foregroundFinalizer,
   hasFinalizer,

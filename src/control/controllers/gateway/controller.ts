@@ -9,9 +9,9 @@ import {
   type GatewayRoute,
   isReason,
   type KubeObject,
-} from "../../../api/index.ts";
-import { type ResourceReference, resourceReferences } from "../../../api/client/index.ts";
-import { gatewayController as controllerName, isServedGateway, ownClassName } from "../../../api/routing/index.ts";
+} from "#api/index.ts";
+import { type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { gatewayController as controllerName, isServedGateway, ownClassName } from "#api/routing/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { pairOf } from "../ingress/certificate-secrets.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";

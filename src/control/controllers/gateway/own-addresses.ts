@@ -1,10 +1,10 @@
 /** Gives Gateways addresses of their own where the cluster has AddressPools. */
-import { type AddressPool, type Gateway, isControlledBy, isReason } from "../../../api/index.ts";
-import { type Client, type Informer, resourceReferences } from "../../../api/client/index.ts";
-import { ownEndpoints, ownService, ownServiceOf } from "../../../api/routing/index.ts";
-import type { Node, Service } from "../../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
-import { equalJson } from "../../../lib/base/index.ts";
+import { type AddressPool, type Gateway, isControlledBy, isReason } from "#api/index.ts";
+import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
+import { ownEndpoints, ownService, ownServiceOf } from "#api/routing/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { unlessChanged } from "../shared/writes.ts";
 
 const resources = resourceReferences;

@@ -6,10 +6,10 @@ import {
   type KubeObject,
   type RouteParentStatus,
   setCondition,
-} from "../../../api/index.ts";
-import { type Finding, finding, gatewayController, type GatewayPlan, isProblem } from "../../../api/routing/index.ts";
-import type { Condition } from "../../../api/types/meta.v1.ts";
-import { equalJson } from "../../../lib/base/index.ts";
+} from "#api/index.ts";
+import { type Finding, finding, gatewayController, type GatewayPlan, isProblem } from "#api/routing/index.ts";
+import type { Condition } from "#api/types/meta.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
 
 export interface StatusContext {
   /** RFC 3339. */

@@ -1,6 +1,6 @@
 /** How fast an autoscaler follows its metrics: stabilization windows, policies and limits (KEP-853). Pure. */
-import { defaultBehavior } from "../../../api/index.ts";
-import type { HorizontalPodAutoscalerSpec, HPAScalingRules } from "../../../api/types/autoscaling.v2.ts";
+import { defaultBehavior } from "#api/index.ts";
+import type { HorizontalPodAutoscalerSpec, HPAScalingRules } from "#api/types/autoscaling.v2.ts";
 
 /** What an autoscaler remembers. Times are monotonic. */
 export interface History {

@@ -1,8 +1,8 @@
 /** Sets the replicas of a workload by its metrics, as HorizontalPodAutoscalers say. */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { formatTime, isConditionTrue, keyOf, semanticallyEqual, serviceTraffic } from "../../../api/index.ts";
-import type { HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus } from "../../../api/types/autoscaling.v2.ts";
-import { equalJson } from "../../../lib/base/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { formatTime, isConditionTrue, keyOf, semanticallyEqual, serviceTraffic } from "#api/index.ts";
+import type { HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus } from "#api/types/autoscaling.v2.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { type ControllerContext, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
 import { byMeasuredService, indexAutoscalers, measuredServices, TrafficLog } from "../service-traffic/index.ts";
 import { indexPods } from "../shared/pods.ts";

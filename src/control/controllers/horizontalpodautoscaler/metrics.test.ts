@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { createClient } from "../../../api/client/index.ts";
-import type { MetricSpec } from "../../../api/types/autoscaling.v2.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { createClient } from "#api/client/index.ts";
+import type { MetricSpec } from "#api/types/autoscaling.v2.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type MetricContext, readMetric } from "./metrics.ts";
 
 const target = { type: "AverageValue", averageValue: "1" };

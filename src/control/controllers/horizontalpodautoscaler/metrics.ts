@@ -1,8 +1,8 @@
 /** Reads one metric of an autoscaler: from the APIs for resource, custom and external metrics, or from the proxies. */
-import { formatSelector, parseTime, selectorFromLabelSelector } from "../../../api/index.ts";
-import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "../../../api/types/autoscaling.v2.ts";
-import type { PodMetrics } from "../../../api/types/metrics.v1beta1.ts";
-import { parseDuration, within } from "../../../lib/base/index.ts";
+import { formatSelector, parseTime, selectorFromLabelSelector } from "#api/index.ts";
+import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "#api/types/autoscaling.v2.ts";
+import type { PodMetrics } from "#api/types/metrics.v1beta1.ts";
+import { parseDuration, within } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 import { measuredService, type TrafficLog } from "../service-traffic/index.ts";
 import { failure, milliOf, type PodSample, type Reading } from "./proposal.ts";

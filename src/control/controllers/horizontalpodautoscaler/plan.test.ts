@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { formatTime } from "../../../api/index.ts";
-import type { HorizontalPodAutoscalerSpec, MetricSpec } from "../../../api/types/autoscaling.v2.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { HorizontalPodAutoscalerSpec, MetricSpec } from "#api/types/autoscaling.v2.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { type History, remember } from "./behavior.ts";
 import { planAutoscaler, planWithoutMetrics } from "./plan.ts";
 import { failure, type Reading } from "./proposal.ts";

@@ -1,12 +1,12 @@
 /** From the readings of all metrics to the number of replicas, and to the status that explains it. Pure. */
-import { formatTime, isConditionTrue, setCondition } from "../../../api/index.ts";
+import { formatTime, isConditionTrue, setCondition } from "#api/index.ts";
 import type {
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerStatus,
   MetricSpec,
   MetricStatus,
-} from "../../../api/types/autoscaling.v2.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+} from "#api/types/autoscaling.v2.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { limit, type Limit, stabilize, type Step } from "./behavior.ts";
 import { type Failure, milliOf, type Proposal, propose, type Reading } from "./proposal.ts";
 

@@ -10,9 +10,9 @@ import {
   parseTime,
   quantityFromMilli,
   quantityMilliValue,
-} from "../../../api/index.ts";
-import type { MetricSpec, MetricTarget, MetricValueStatus } from "../../../api/types/autoscaling.v2.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { MetricSpec, MetricTarget, MetricValueStatus } from "#api/types/autoscaling.v2.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { isPodReady } from "../shared/pods.ts";
 
 /** What a metrics API has answered. */

@@ -1,9 +1,9 @@
 /** The workload of an autoscaler: its scale, of whatever kind, and its pods. */
-import { type Client, type Informer, objectPath, type ResourceReference } from "../../../api/client/index.ts";
-import { labelPairs, parseLabelSelector, requiredLabels, selectorMatches } from "../../../api/index.ts";
-import type { Scale } from "../../../api/types/autoscaling.v1.ts";
-import type { HorizontalPodAutoscaler } from "../../../api/types/autoscaling.v2.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { type Client, type Informer, objectPath, type ResourceReference } from "#api/client/index.ts";
+import { labelPairs, parseLabelSelector, requiredLabels, selectorMatches } from "#api/index.ts";
+import type { Scale } from "#api/types/autoscaling.v1.ts";
+import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v2.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { byNamespace } from "../shared/pods.ts";
 import type { ServedKinds } from "../shared/served-kinds.ts";
 

@@ -1,8 +1,8 @@
 /** One order at an ACME server. Any node may be asked, so the nodes learn at the IngressClass `kubun` how to answer. */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { ownClassName } from "../../../api/routing/index.ts";
-import type { Challenge } from "../../../lib/acme/index.ts";
-import { sleep, type World } from "../../../lib/base/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { ownClassName } from "#api/routing/index.ts";
+import type { Challenge } from "#lib/acme/index.ts";
+import { sleep, type World } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 import { keepSecret } from "./certificate-secrets.ts";
 import {

@@ -1,8 +1,8 @@
 /** The Secrets of the certificates controller: certificates of hosts, the cluster's authority, and the ACME account. */
-import { formatTime, isReason, type KubeObject } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { RouteCertificate } from "../../../api/routing/index.ts";
-import type { Secret } from "../../../api/types/core.v1.ts";
+import { formatTime, isReason, type KubeObject } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { RouteCertificate } from "#api/routing/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";
 import {
   annotations,

@@ -3,11 +3,11 @@
  * an ACME server if the IngressClass `kubun` has an e-mail address. The leader does that for all nodes, which find the
  * certificates in Secrets.
  */
-import { keyOf, type KubeObject, nodeAddressOf } from "../../../api/index.ts";
-import { createOwnWrites, type ReconcileResult, resourceReferences } from "../../../api/client/index.ts";
-import { keyOfOwner, ownClassName, type RouteCertificate } from "../../../api/routing/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
-import { within } from "../../../lib/base/index.ts";
+import { keyOf, type KubeObject, nodeAddressOf } from "#api/index.ts";
+import { createOwnWrites, type ReconcileResult, resourceReferences } from "#api/client/index.ts";
+import { keyOfOwner, ownClassName, type RouteCertificate } from "#api/routing/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { within } from "#lib/base/index.ts";
 import { catchUpMs, type ControllerContext, type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
 import { isEligible } from "../load-balancer/node-addresses.ts";
 import { errorText } from "../shared/failures.ts";

@@ -1,9 +1,9 @@
 /** Tells in the status of each Ingress by which addresses it is reached, and in Events which of its rules are not served. */
-import type { Ingress, IngressClass } from "../../../api/types/networking.v1.ts";
-import { isReason, keyOf } from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
-import { ingressController as controllerName, ownClassName } from "../../../api/routing/index.ts";
-import { equalJson } from "../../../lib/base/index.ts";
+import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
+import { isReason, keyOf } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { ingressController as controllerName, ownClassName } from "#api/routing/index.ts";
+import { equalJson } from "#lib/base/index.ts";
 import { type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
 import { addressesOf, concernsAddresses, isEligible } from "../load-balancer/node-addresses.ts";
 import { followRouting } from "../shared/routing.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { ObjectMeta } from "../../../api/types/meta.v1.ts";
-import type { RouteCertificate } from "../../../api/routing/index.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import type { RouteCertificate } from "#api/routing/index.ts";
 import {
   acmeSettings,
   annotations,

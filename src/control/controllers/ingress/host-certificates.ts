@@ -1,12 +1,7 @@
 /** Which certificates of hosts are missing or have to be renewed. Pure. */
-import type { ObjectMeta } from "../../../api/types/meta.v1.ts";
-import {
-  challengeAnnotation,
-  type RouteCertificate,
-  thumbprintAnnotation,
-  wildcardOf,
-} from "../../../api/routing/index.ts";
-import type { Challenge } from "../../../lib/acme/index.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import { challengeAnnotation, type RouteCertificate, thumbprintAnnotation, wildcardOf } from "#api/routing/index.ts";
+import type { Challenge } from "#lib/acme/index.ts";
 
 /** Who signs certificates of hosts. Implemented outside, because it needs keys, random numbers and connections. */
 export interface HostCertificateIssuer {

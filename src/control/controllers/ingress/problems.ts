@@ -1,6 +1,6 @@
 /** What is wrong with the rules of Ingresses, in words for their owners. Pure. */
-import type { Service } from "../../../api/types/core.v1.ts";
-import { keyOfOwner, type RouteBackend, type RouteProblem, type Routes } from "../../../api/routing/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import { keyOfOwner, type RouteBackend, type RouteProblem, type Routes } from "#api/routing/index.ts";
 
 export interface Problem {
   /** `namespace/name` of the Ingress. */

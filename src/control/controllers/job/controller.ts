@@ -1,8 +1,8 @@
 /** Runs Jobs to completion: carries out what plan.ts decides. */
-import { controllerOf, keyOf } from "../../../api/index.ts";
-import type { Job } from "../../../api/types/batch.v1.ts";
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { controllerOf, keyOf } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl } from "../shared/pod-control.ts";

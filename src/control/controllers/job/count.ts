@@ -6,9 +6,9 @@
  * Each step starts only when the previous one is stored. So a crash between two steps neither loses a pod nor counts it
  * twice. The successes of an indexed Job need no list: `completedIndexes` has each index once.
  */
-import { formatIndexes, readIndexes } from "../../../api/index.ts";
-import type { Job } from "../../../api/types/batch.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { formatIndexes, readIndexes } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { applyFailurePolicy, type FailurePolicyResult } from "./failure-policy.ts";
 import { earlierFailuresOf, hasFailed, hasSucceeded, indexOf, isIndexed, isTracked } from "./job-pod.ts";
 

@@ -1,6 +1,6 @@
 /** The podFailurePolicy of a Job (KEP-3329): the first rule that matches a failed pod decides. Pure. */
-import type { Job, PodFailurePolicyAction, PodFailurePolicyRule } from "../../../api/types/batch.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Job, PodFailurePolicyAction, PodFailurePolicyRule } from "#api/types/batch.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 
 export interface FailurePolicyResult {
   readonly action: PodFailurePolicyAction;

@@ -1,8 +1,8 @@
 /** The pods of a Job: their names, indexes and results. Pure. */
-import { parseTime } from "../../../api/index.ts";
-import type { Job } from "../../../api/types/batch.v1.ts";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { parseTime } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { podFromTemplate } from "../shared/pod-control.ts";
 
 /** Keeps the pod until the Job has counted it. */

@@ -1,7 +1,7 @@
 /** Whether a Job is over, how, and why. Pure. */
-import { findCondition, isConditionTrue, parseTime, readIndexes } from "../../../api/index.ts";
-import type { Job } from "../../../api/types/batch.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { findCondition, isConditionTrue, parseTime, readIndexes } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive } from "../shared/pods.ts";
 import type { Count } from "./count.ts";
 import { isIndexed, restartsOf } from "./job-pod.ts";

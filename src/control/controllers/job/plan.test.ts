@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { formatIndexes, formatTime, readIndexes } from "../../../api/index.ts";
-import type { Job, JobSpec, JobStatus } from "../../../api/types/batch.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { formatIndexes, formatTime, readIndexes } from "#api/index.ts";
+import type { Job, JobSpec, JobStatus } from "#api/types/batch.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { newJobPod } from "./job-pod.ts";
 import { planJob } from "./plan.ts";

@@ -3,10 +3,10 @@
  *
  *   (suspended) ⇄ running ──outcome──► SuccessCriteriaMet | FailureTarget ──all pods gone and counted──► Complete | Failed
  */
-import { findCondition, formatTime, setCondition } from "../../../api/index.ts";
-import type { Job, JobCondition, JobStatus } from "../../../api/types/batch.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { isFromFuture } from "../../../lib/base/index.ts";
+import { findCondition, formatTime, setCondition } from "#api/index.ts";
+import type { Job, JobCondition, JobStatus } from "#api/types/batch.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { isFromFuture } from "#lib/base/index.ts";
 import { isPodActive, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { rankForDeletion } from "../replicaset/ranking.ts";
 import { countPods, type Count } from "./count.ts";

@@ -1,8 +1,8 @@
 /** Deletes finished Jobs when their `ttlSecondsAfterFinished` has passed (KEP-592). */
-import { findCondition, parseTime } from "../../../api/index.ts";
-import type { Job } from "../../../api/types/batch.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
-import { isFromFuture } from "../../../lib/base/index.ts";
+import { findCondition, parseTime } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { isFromFuture } from "#lib/base/index.ts";
 import { defineController } from "../controller.ts";
 import { deleteObject } from "../shared/writes.ts";
 

@@ -2,10 +2,10 @@
  * Gives Services of type LoadBalancer their addresses. They share the ports of the nodes, so all of them are planned
  * together, from one state.
  */
-import { addressPools } from "../../../api/index.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { addressPools } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { catchUpMs, type ControllerDescriptor, eventPermission, watch, watchChanges } from "../controller.ts";
 import { serviceNameLabel } from "../endpointslice/plan.ts";
 import { unlessChanged } from "../shared/writes.ts";

@@ -1,5 +1,5 @@
 /** What planning needs to know, and what it yields. */
-import type { LoadBalancerIngress, Node, Service } from "../../../api/types/core.v1.ts";
+import type { LoadBalancerIngress, Node, Service } from "#api/types/core.v1.ts";
 import type { AddressRange } from "./pools.ts";
 
 export interface BalancerFacts {

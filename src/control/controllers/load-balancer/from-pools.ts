@@ -1,7 +1,7 @@
 /** Services with an address of their own in each of their IP families, from the address pools. Pure. */
-import { canonicalIp, familyOf, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
-import { announcersOf, familiesOf, keyOf } from "../../../api/index.ts";
-import type { Node, Service } from "../../../api/types/core.v1.ts";
+import { canonicalIp, familyOf, ipFamilies, type IpFamily } from "#lib/base/index.ts";
+import { announcersOf, familiesOf, keyOf } from "#api/index.ts";
+import type { Node, Service } from "#api/types/core.v1.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import { type Balance, type BalancerFacts, type Balances, ingressOf, nodesFor, noNodes } from "./facts.ts";
 import { type AddressGrant, grantAddresses } from "./pools.ts";

@@ -1,8 +1,8 @@
 /** The addresses of nodes that load balancing uses. Pure. */
-import { nodeAddressOf } from "../../../api/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
-import type { InformerChange } from "../../../api/client/index.ts";
-import { equalJson, ipFamilies, type IpFamily } from "../../../lib/base/index.ts";
+import { nodeAddressOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { InformerChange } from "#api/client/index.ts";
+import { equalJson, ipFamilies, type IpFamily } from "#lib/base/index.ts";
 import { isNodeReady } from "../node/health.ts";
 
 const excludeLabel = "node.kubernetes.io/exclude-from-external-load-balancers";

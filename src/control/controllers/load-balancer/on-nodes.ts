@@ -4,9 +4,9 @@
  * The status lists the ports that a Service has been given. The Service proxies open only these, so two Services never
  * get the packets of each other, whatever a proxy has heard first.
  */
-import { familyOf } from "../../../lib/base/index.ts";
-import { familiesOf, keyOf } from "../../../api/index.ts";
-import type { PortStatus, Service, ServicePort } from "../../../api/types/core.v1.ts";
+import { familyOf } from "#lib/base/index.ts";
+import { familiesOf, keyOf } from "#api/index.ts";
+import type { PortStatus, Service, ServicePort } from "#api/types/core.v1.ts";
 import {
   type Balance,
   type BalancerFacts,

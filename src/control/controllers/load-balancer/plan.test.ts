@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Node, Service, ServiceSpec } from "../../../api/types/core.v1.ts";
+import type { Node, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { startMs, testService } from "../shared/test-objects.ts";
 import type { BalancerFacts } from "./facts.ts";
 import { planBalances } from "./plan.ts";

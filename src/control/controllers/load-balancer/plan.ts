@@ -4,7 +4,7 @@
  *   without address pools   those of the nodes, with the ports of the Service open on each node
  *   with address pools      one for each Service, which one node announces to the network
  */
-import type { Service } from "../../../api/types/core.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import { type Balance, type BalancerFacts, ingressOf } from "./facts.ts";
 import { balanceFromPools, requestedAddresses } from "./from-pools.ts";
 import { isEligible } from "./node-addresses.ts";

@@ -1,6 +1,6 @@
 /** The condition `Ready` of an AddressPool, and the Event when it cannot be used. Pure. */
-import { type AddressPool, formatTime, semanticallyEqual, setCondition } from "../../../api/index.ts";
-import type { EventReport } from "../../../api/client/index.ts";
+import { type AddressPool, formatTime, semanticallyEqual, setCondition } from "#api/index.ts";
+import type { EventReport } from "#api/client/index.ts";
 import type { PoolReport } from "./pools.ts";
 
 export function planPoolStatus(

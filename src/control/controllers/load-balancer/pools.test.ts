@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { AddressPool } from "../../../api/index.ts";
+import type { AddressPool } from "#api/index.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import { grantAddresses, parseRange, usablePools } from "./pools.ts";
 

@@ -1,14 +1,6 @@
 /** Which addresses the pools have, and which Service gets which of them. Pure. */
-import type { AddressPool } from "../../../api/index.ts";
-import {
-  cidrSize,
-  formatIp,
-  type IpAddress,
-  type IpFamily,
-  networkOf,
-  parseCidr,
-  parseIp,
-} from "../../../lib/base/index.ts";
+import type { AddressPool } from "#api/index.ts";
+import { cidrSize, formatIp, type IpAddress, type IpFamily, networkOf, parseCidr, parseIp } from "#lib/base/index.ts";
 
 export interface AddressRange {
   readonly family: IpFamily;

@@ -7,9 +7,9 @@ import {
   removeCondition,
   semanticallyEqual,
   setCondition,
-} from "../../../api/index.ts";
-import type { EventReport } from "../../../api/client/index.ts";
-import type { LoadBalancerIngress, Service } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { EventReport } from "#api/client/index.ts";
+import type { LoadBalancerIngress, Service } from "#api/types/core.v1.ts";
 import { type Balance, ingressOf } from "./facts.ts";
 
 export interface ServiceChange {

@@ -1,7 +1,7 @@
 /** Local volumes and snapshots lie on the disks of nodes. Their kubelets copy and delete them, asked through the API server. */
-import { isReason, type LocalCopy, type LocalKind, localVolumeDriver } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolume } from "../../../api/types/core.v1.ts";
+import { isReason, type LocalCopy, type LocalKind, localVolumeDriver } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
 import type { PolicyRule } from "../controller.ts";
 import { ifFound } from "../shared/writes.ts";
 

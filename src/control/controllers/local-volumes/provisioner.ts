@@ -3,10 +3,10 @@
  * of the first pod that uses the claim, and a copy beside its source. The PersistentVolume is created before anything is on
  * the disk, and deleted after it, so no directory is ever forgotten.
  */
-import { type LocalKind, localVolumeDriver, snapshotGroup, storageBytes } from "../../../api/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
-import { errorMessage } from "../../../lib/base/index.ts";
+import { type LocalKind, localVolumeDriver, snapshotGroup, storageBytes } from "#api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import {
   classNameOf,

@@ -6,9 +6,9 @@ import {
   snapshotResources,
   storageBytes,
   type VolumeSnapshotContent,
-} from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
-import { errorMessage } from "../../../lib/base/index.ts";
+} from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { defineController } from "../controller.ts";
 import { removeFinalizer, writeStatus } from "../shared/writes.ts";
 import { withSnapshots } from "../volumesnapshot/definitions.ts";

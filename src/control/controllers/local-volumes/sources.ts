@@ -1,7 +1,7 @@
 /** Where the data of a new local volume comes from: another claim, or a snapshot, in the namespace of its claim. */
-import { isBoundTo, localVolumeDriver, snapshotGroup, snapshotResources, storageBytes } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+import { isBoundTo, localVolumeDriver, snapshotGroup, snapshotResources, storageBytes } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { ifFound } from "../shared/writes.ts";
 import { contentNameOf } from "../volumesnapshot/plan.ts";
 import { isLocal, type Location, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";

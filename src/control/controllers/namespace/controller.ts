@@ -1,13 +1,13 @@
 /** Deletes everything in a namespace that is being deleted, and then removes its finalizer. */
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { Namespace, Pod } from "../../../api/types/core.v1.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import {
   collectionPath,
   type Client,
   type DiscoveredResource,
   discoverResources,
   resourceReferences,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { errorText } from "../shared/failures.ts";
 import { preferredOnly, supports } from "../shared/served-kinds.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { findCondition } from "../../../api/index.ts";
+import { findCondition } from "#api/index.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { planNamespace, type NamespaceFacts } from "./plan.ts";
 

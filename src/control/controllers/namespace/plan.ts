@@ -1,6 +1,6 @@
 /** The conditions of a namespace that is being deleted, and whether it is empty. Pure. */
-import { formatTime, setCondition } from "../../../api/index.ts";
-import type { Namespace, NamespaceCondition } from "../../../api/types/core.v1.ts";
+import { formatTime, setCondition } from "#api/index.ts";
+import type { Namespace, NamespaceCondition } from "#api/types/core.v1.ts";
 
 export const namespaceFinalizer = "kubernetes";
 

@@ -3,7 +3,7 @@
  * nodes.
  */
 
-import { addressBits, type Cidr, cidrSize, formatCidr, networkOf, parseCidr } from "../../../lib/base/index.ts";
+import { addressBits, type Cidr, cidrSize, formatCidr, networkOf, parseCidr } from "#lib/base/index.ts";
 
 export class CidrPool {
   readonly #cluster: Cidr;

@@ -1,8 +1,8 @@
 /** Whether so many nodes are silent that none of them may be given up. */
-import { findCondition } from "../../../api/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
-import type { Informer } from "../../../api/client/index.ts";
-import type { Clock } from "../../../lib/base/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { Informer } from "#api/client/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import type { KubeletProbes } from "./kubelet-probes.ts";
 import { isSettled } from "./node-loss.ts";
 

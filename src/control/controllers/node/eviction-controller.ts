@@ -1,6 +1,6 @@
 /** Deletes pods from nodes with NoExecute taints that they do not tolerate, or no longer tolerate. */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { evictPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodActive } from "../shared/pods.ts";

@@ -2,8 +2,8 @@
  * When pods of a silent node can be replaced although the node is not given up. Pure. These are pods with a fence, which
  * stops them when their node loses its connection, and pods that have not started.
  */
-import { controllerOf, fenceAfterMs } from "../../../api/index.ts";
-import type { Pod, Taint } from "../../../api/types/core.v1.ts";
+import { controllerOf, fenceAfterMs } from "#api/index.ts";
+import type { Pod, Taint } from "#api/types/core.v1.ts";
 import { evictionTimeMs, unreachableTaint } from "./taints.ts";
 
 /** How much slower than ours the clock of the node may run. */

@@ -1,6 +1,6 @@
 /** Conditions of nodes that are silent. Pure. */
-import { findCondition, formatTime } from "../../../api/index.ts";
-import type { Node, NodeCondition } from "../../../api/types/core.v1.ts";
+import { findCondition, formatTime } from "#api/index.ts";
+import type { Node, NodeCondition } from "#api/types/core.v1.ts";
 
 /** Conditions that the kubelet reports. They become Unknown when it is silent. */
 const kubeletConditions = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];

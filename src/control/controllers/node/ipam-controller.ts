@@ -1,7 +1,7 @@
 /** Assigns each node a range of pod addresses in each IP family of the cluster. */
-import { cidrsOf } from "../../../lib/base/index.ts";
-import { nodePrefixLength } from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { cidrsOf } from "#lib/base/index.ts";
+import { nodePrefixLength } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController } from "../controller.ts";
 import { unlessChanged } from "../shared/writes.ts";
 import { CidrPool } from "./cidr.ts";

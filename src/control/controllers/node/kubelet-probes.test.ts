@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Node } from "../../../api/types/core.v1.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { OnProbeAnswer, ProbeAnswer, ProbeTarget } from "../controller.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { formatTime } from "../../../api/index.ts";
-import type { Node, Taint } from "../../../api/types/core.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { Node, Taint } from "#api/types/core.v1.ts";
 import type { ProbeAnswer } from "../controller.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { isDisrupted } from "./cluster-disruption.ts";

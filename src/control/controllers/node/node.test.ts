@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { cidrOf } from "../../../lib/base/index.ts";
-import { formatTime } from "../../../api/index.ts";
-import type { Node, NodeCondition, Taint, Toleration } from "../../../api/types/core.v1.ts";
+import { cidrOf } from "#lib/base/index.ts";
+import { formatTime } from "#api/index.ts";
+import type { Node, NodeCondition, Taint, Toleration } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { CidrPool } from "./cidr.ts";
 import { fencedPodGoesInMs, taintsOfSilence, taintsThatEvict, unstartedPodGoesInMs } from "./fence.ts";

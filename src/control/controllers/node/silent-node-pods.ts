@@ -2,8 +2,8 @@
  * The pods of a silent node. After a while they count as not ready. Pods that certainly do not run are replaced: those
  * that their fence has stopped, and those that have not started.
  */
-import { formatTime } from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
   createOwnWrites,
   resourceReferences,
@@ -11,8 +11,8 @@ import {
   type EventRecorder,
   type Informer,
   type OwnWrites,
-} from "../../../api/client/index.ts";
-import type { Clock } from "../../../lib/base/index.ts";
+} from "#api/client/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import { disruptPod, evictPod } from "../shared/disruption.ts";
 import { byNodeName, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { ifFound, unlessChanged } from "../shared/writes.ts";

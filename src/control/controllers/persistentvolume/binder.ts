@@ -2,14 +2,14 @@
  * Binds PersistentVolumeClaims and PersistentVolumes to each other, and releases volumes whose claim is gone. The
  * volume is written first: its `claimRef` decides, so two claims never get the same volume.
  */
-import { defaultStorageClassOf, keyOf, semanticallyEqual } from "../../../api/index.ts";
+import { defaultStorageClassOf, keyOf, semanticallyEqual } from "#api/index.ts";
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
   PersistentVolumeClaimStatus,
   PersistentVolumeStatus,
-} from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+} from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { ifFound, writeStatus } from "../shared/writes.ts";
 import {

@@ -2,9 +2,9 @@
  * Claims that ask for more than their volume has. The resizer of a CSI driver grows its volumes; local volumes grow
  * here. In both cases the kubelet does the rest, and writes the new capacity into the claim (KEP-1790).
  */
-import { formatTime, isBoundTo, localVolumeDriver, setCondition, storageBytes } from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+import { formatTime, isBoundTo, localVolumeDriver, setCondition, storageBytes } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { defineController, eventPermission } from "../controller.ts";
 import { writeStatus } from "../shared/writes.ts";
 

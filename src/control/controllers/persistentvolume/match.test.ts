@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "../../../api/types/core.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import { findVolume } from "./match.ts";
 
 const claim: PersistentVolumeClaim = {

@@ -5,8 +5,8 @@ import {
   selectorMatches,
   tryParseQuantity,
   zeroQuantity,
-} from "../../../api/index.ts";
-import type { ObjectReference, PersistentVolume, PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { ObjectReference, PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 
 /** Set by the scheduler: the node of the first pod that uses the claim. */
 export const selectedNodeAnnotation = "volume.kubernetes.io/selected-node";

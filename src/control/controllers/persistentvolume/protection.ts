@@ -2,9 +2,9 @@
  * Claims that pods use, and volumes that claims use, are not deleted while they are in use: admission adds a finalizer
  * to each, and these controllers remove it when the object is no longer used.
  */
-import { isReason, keyOf, type KubeObject } from "../../../api/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isReason, keyOf, type KubeObject } from "#api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
 import { removeFinalizer } from "../shared/writes.ts";

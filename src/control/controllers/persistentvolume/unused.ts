@@ -1,6 +1,6 @@
 /** The condition `Unused` of claims, whose time tells administrators which volumes are forgotten (KEP-5541). */
-import { findCondition, formatTime, setCondition } from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { findCondition, formatTime, setCondition } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
 import { writeStatus } from "../shared/writes.ts";

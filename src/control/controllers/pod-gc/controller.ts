@@ -2,8 +2,8 @@
  * Deletes pods that no kubelet deletes: pods of nodes that are gone, deleted pods that never had a node, and the oldest
  * finished pods.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { resourceReferences, type ReconcileResult } from "../../../api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { resourceReferences, type ReconcileResult } from "#api/client/index.ts";
 import {
   watchChanges,
   type ControllerContext,

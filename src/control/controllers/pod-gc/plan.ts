@@ -1,6 +1,6 @@
 /** Which pods the garbage collector of pods deletes. Pure. */
-import { findCondition, parseTime } from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { findCondition, parseTime } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
 export interface PodGcFacts {

@@ -1,8 +1,8 @@
 /** Keeps the status of PodDisruptionBudgets: how many pods evictions and preemptions may delete now. */
-import { controllerOf, selectorFromLabelSelector } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodDisruptionBudget } from "../../../api/types/policy.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { controllerOf, selectorFromLabelSelector } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, podsPerMsCounted } from "../shared/throttle.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { formatTime } from "../../../api/index.ts";
-import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "../../../api/types/policy.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "#api/types/policy.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { planBudget } from "./plan.ts";
 

@@ -1,7 +1,7 @@
 /** The number of pods that may be evicted now under a PodDisruptionBudget. Pure. */
-import { formatTime, parseTime, resolveIntOrPercent, setCondition } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodDisruptionBudget, PodDisruptionBudgetStatus } from "../../../api/types/policy.v1.ts";
+import { formatTime, parseTime, resolveIntOrPercent, setCondition } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodDisruptionBudget, PodDisruptionBudgetStatus } from "#api/types/policy.v1.ts";
 import { isPodActive, isPodReady } from "../shared/pods.ts";
 
 /** If the pod was not deleted by this time after its eviction, it counts again. */

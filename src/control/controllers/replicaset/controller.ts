@@ -1,8 +1,8 @@
 /** Keeps the number of pods and the status of ReplicaSets, and of ReplicationControllers, which came before them. */
-import { controllerOf } from "../../../api/index.ts";
-import type { ReplicaSet, ReplicaSetStatus } from "../../../api/types/apps.v1.ts";
-import type { Pod, ReplicationController, ReplicationControllerStatus } from "../../../api/types/core.v1.ts";
-import { resourceReferences, type ResourceReference } from "../../../api/client/index.ts";
+import { controllerOf } from "#api/index.ts";
+import type { ReplicaSet, ReplicaSetStatus } from "#api/types/apps.v1.ts";
+import type { Pod, ReplicationController, ReplicationControllerStatus } from "#api/types/core.v1.ts";
+import { resourceReferences, type ResourceReference } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type ControllerDescriptor } from "../controller.ts";
 import { byControllerUid, controllerUidIndex, indexPods } from "../shared/pods.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";

@@ -2,9 +2,9 @@
  * `kubun.dev/replace-before-eviction`: a pod on a cordoned node gets a replacement while it still runs. An admission plugin
  * of the same name refuses its eviction until the replacement is ready.
  */
-import type { Informer } from "../../../api/client/index.ts";
-import { keyOf, type KubeObject, rolloutSetting } from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import type { Informer } from "#api/client/index.ts";
+import { keyOf, type KubeObject, rolloutSetting } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Watch, watchChanges } from "../controller.ts";
 import { byControllerUid, isPodActive } from "../shared/pods.ts";
 

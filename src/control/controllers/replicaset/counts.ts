@@ -1,6 +1,6 @@
 /** The number of pods of a ReplicaSet, by their state. Pure. */
-import type { ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { availableInMs, isPodActive, isPodReady } from "../shared/pods.ts";
 
 /** All but `terminating` count active pods only. */

@@ -1,7 +1,7 @@
 /** How many pods a ReplicaSet creates, which it deletes, and its status. Pure. */
-import { findCondition, formatTime, removeCondition, setCondition } from "../../../api/index.ts";
-import type { ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { findCondition, formatTime, removeCondition, setCondition } from "#api/index.ts";
+import type { ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive } from "../shared/pods.ts";
 import type { PodFailure } from "../shared/pod-control.ts";
 import type { PodCounts } from "./counts.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testInformer, testPod, type PodFacts } from "../shared/test-objects.ts";
 import { countPods } from "./counts.ts";
 import { PodCounter } from "./pod-counter.ts";

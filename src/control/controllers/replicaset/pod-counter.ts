@@ -3,10 +3,10 @@
  * whenever one of them changes. There is one count for each set of labels, because selectors and templates depend on
  * labels.
  */
-import { controllerOf, selectorFromLabelSelector, selectorMatches } from "../../../api/index.ts";
-import type { ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Informer } from "../../../api/client/index.ts";
+import { controllerOf, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Informer } from "#api/client/index.ts";
 import { isPodActive, isPodReady } from "../shared/pods.ts";
 import { hasLabels, type PodCounts } from "./counts.ts";
 

@@ -2,8 +2,8 @@
  * The order in which surplus pods are deleted, as upstream: pods that are not running or not ready first, then pods
  * that share a node, then younger pods. The order is total, so the same pods always give the same result.
  */
-import { isSidecar, parseTime } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { isSidecar, parseTime } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive, isPodReady, readySinceMs } from "../shared/pods.ts";
 
 export const deletionCostAnnotation = "controller.kubernetes.io/pod-deletion-cost";

@@ -11,10 +11,10 @@ import {
   keyOf,
   resourceClaimKeys,
   resourceClaimName,
-} from "../../../api/index.ts";
-import type { Pod, PodResourceClaim, PodResourceClaimStatus } from "../../../api/types/core.v1.ts";
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+} from "#api/index.ts";
+import type { Pod, PodResourceClaim, PodResourceClaimStatus } from "#api/types/core.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { errorText } from "../shared/failures.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";

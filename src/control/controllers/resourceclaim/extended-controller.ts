@@ -3,9 +3,9 @@
  * resource, and no node has the resource itself. Upstream's scheduler creates these claims; here they exist before the
  * scheduler looks at the pod.
  */
-import { classOfResource, deviceResources, isControlledBy, keyOf } from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
-import { createOwnWrites, resourceReferences } from "../../../api/client/index.ts";
+import { classOfResource, deviceResources, isControlledBy, keyOf } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { createOwnWrites, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { byControllerUid, controllerUidIndex } from "../shared/pods.ts";
 import { resourceClaimController } from "./controller.ts";

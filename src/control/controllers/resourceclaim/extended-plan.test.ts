@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
 import { planExtendedClaim } from "./extended-plan.ts";
 
 const gpu = "example.com/gpu";

@@ -1,9 +1,9 @@
 /**
  * The ResourceClaim of a pod that requests devices as extended resources, with the names and counts of upstream. Pure.
  */
-import { deviceFinalizer, isSidecar, parseQuantity, quantityValue } from "../../../api/index.ts";
-import type { Container, ContainerExtendedResourceRequest, Pod } from "../../../api/types/core.v1.ts";
-import type { DeviceRequest, ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { deviceFinalizer, isSidecar, parseQuantity, quantityValue } from "#api/index.ts";
+import type { Container, ContainerExtendedResourceRequest, Pod } from "#api/types/core.v1.ts";
+import type { DeviceRequest, ResourceClaim } from "#api/types/resource.v1.ts";
 
 export const extendedClaimAnnotation = "resource.kubernetes.io/extended-resource-claim";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { deviceFinalizer } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { deviceFinalizer } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { claimFromTemplate, planClaim } from "./plan.ts";
 
 const pod = (name: string): Pod => ({ metadata: { name, namespace: "ns", uid: `uid-${name}` } });

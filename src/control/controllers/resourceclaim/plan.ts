@@ -1,12 +1,12 @@
 /** ResourceClaims from templates, and what happens to claims when their pods are finished. Pure. */
-import { controllerOf, deviceFinalizer } from "../../../api/index.ts";
-import type { Pod, PodResourceClaim } from "../../../api/types/core.v1.ts";
+import { controllerOf, deviceFinalizer } from "#api/index.ts";
+import type { Pod, PodResourceClaim } from "#api/types/core.v1.ts";
 import type {
   ResourceClaim,
   ResourceClaimConsumerReference,
   ResourceClaimStatus,
   ResourceClaimTemplate,
-} from "../../../api/types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
 /** On a claim: the name in `spec.resourceClaims` of the pod that it was created for. */

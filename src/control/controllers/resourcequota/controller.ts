@@ -3,15 +3,15 @@
  * deletions are only seen here. The count comes from lists that are made after the quota was read, and is written only
  * if the quota has not changed since. So no object that was created meanwhile is missing in it.
  */
-import { isReason, keyOf, type CountedObject, type KubeObject } from "../../../api/index.ts";
-import type { ResourceQuota } from "../../../api/types/core.v1.ts";
+import { isReason, keyOf, type CountedObject, type KubeObject } from "#api/index.ts";
+import type { ResourceQuota } from "#api/types/core.v1.ts";
 import {
   type DiscoveredResource,
   discoverResources,
   resourceReferences,
   type ReconcileResult,
   type ResourceReference,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 import {
   eventPermission,
   watch,

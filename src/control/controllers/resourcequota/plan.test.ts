@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { CountedObject } from "../../../api/index.ts";
-import type { ResourceQuota } from "../../../api/types/core.v1.ts";
+import type { CountedObject } from "#api/index.ts";
+import type { ResourceQuota } from "#api/types/core.v1.ts";
 import { isOutdated, kindsOf, plannedStatus } from "./plan.ts";
 
 const quota = (hard: Record<string, string>, status?: ResourceQuota["status"], scopes?: string[]): ResourceQuota =>

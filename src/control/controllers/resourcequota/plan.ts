@@ -9,8 +9,8 @@ import {
   usageIn,
   type Amounts,
   type CountedObject,
-} from "../../../api/index.ts";
-import type { ResourceQuota, ResourceQuotaStatus } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { ResourceQuota, ResourceQuotaStatus } from "#api/types/core.v1.ts";
 
 export interface CountedKind {
   readonly group: string;

@@ -1,7 +1,7 @@
 /** Watches the new versions of guarded Deployments: moves a canary on, and rolls back a version that fails. */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { keyOf, rolloutGuardOf, serviceTraffic } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { keyOf, rolloutGuardOf, serviceTraffic } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { revisionOf, sortRevisions, trialAnnotation, withoutHash } from "../deployment/revisions.ts";
 import { type Trial, trialOf, trialStateOf } from "../deployment/trial.ts";

@@ -1,6 +1,6 @@
 /** Whether a version on trial goes on, waits, or is taken back. Pure. */
-import { findCondition, type TrafficCounts } from "../../../api/index.ts";
-import type { Deployment } from "../../../api/types/apps.v1.ts";
+import { findCondition, type TrafficCounts } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import { isComplete } from "../deployment/status.ts";
 import { isCanaryAvailable, type Trial } from "../deployment/trial.ts";
 

@@ -1,7 +1,7 @@
 /** Publishes the cluster's CA in each namespace, in the ConfigMap that the ServiceAccount volumes of pods show. */
-import { isNamespaceTerminating, isReason, semanticallyEqual } from "../../../api/index.ts";
-import type { ConfigMap } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isNamespaceTerminating, isReason, semanticallyEqual } from "#api/index.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { isActive } from "../serviceaccount/controller.ts";
 

@@ -1,6 +1,6 @@
 /** Publishes the cluster's CA as the ClusterTrustBundle of the signer `kubernetes.io/kube-apiserver-serving`. */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { fnv1a32, isReason } from "../../../api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { fnv1a32, isReason } from "#api/index.ts";
 import { type ControllerDescriptor, watch } from "../controller.ts";
 import { deleteObject, unlessChanged } from "../shared/writes.ts";
 

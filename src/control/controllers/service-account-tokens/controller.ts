@@ -3,10 +3,10 @@
  * that cannot request one. The token is bound to the Secret: deleting the Secret revokes it. The controller never
  * creates such Secrets.
  */
-import { keyOf } from "../../../api/index.ts";
-import type { TokenRequest } from "../../../api/types/authentication.v1.ts";
-import type { Secret, ServiceAccount } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { keyOf } from "#api/index.ts";
+import type { TokenRequest } from "#api/types/authentication.v1.ts";
+import type { Secret, ServiceAccount } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { watch, type ControllerContext, type ControllerDescriptor, type ControllerParts } from "../controller.ts";
 import { deleteObject, ifFound, unlessChanged } from "../shared/writes.ts";
 import { accountOf, filledSecret, hasToken, isComplete, uidAnnotation } from "./plan.ts";

@@ -1,5 +1,5 @@
 /** The data of a Secret with a token. Pure. */
-import type { Secret, ServiceAccount } from "../../../api/types/core.v1.ts";
+import type { Secret, ServiceAccount } from "#api/types/core.v1.ts";
 
 const nameAnnotation = "kubernetes.io/service-account.name";
 export const uidAnnotation = "kubernetes.io/service-account.uid";

@@ -1,5 +1,5 @@
 /** Keeps a ServiceTraffic for each Service that an autoscaler measures, or that leads to a guarded Deployment. */
-import { resourceReferences } from "../../../api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import {
   controllerOf,
   findCondition,
@@ -10,10 +10,10 @@ import {
   type ServiceTraffic,
   serviceTraffic,
   type ServiceTrafficSpec,
-} from "../../../api/index.ts";
-import type { ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { HorizontalPodAutoscaler } from "../../../api/types/autoscaling.v2.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { ReplicaSet } from "#api/types/apps.v1.ts";
+import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v2.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { defineController, watch } from "../controller.ts";
 import { sortRevisions } from "../deployment/revisions.ts";
 import { trialOf, trialStateOf } from "../deployment/trial.ts";

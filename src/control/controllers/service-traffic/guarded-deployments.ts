@@ -1,8 +1,8 @@
 /** The Deployments with protected roll-outs, with their ReplicaSets and Services. */
-import { type Informer, type InformerSet, resourceReferences } from "../../../api/client/index.ts";
-import { controllerOf, keyOf, rolloutGuardOf, selectorFromLabels, selectorMatches } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
+import { type Informer, type InformerSet, resourceReferences } from "#api/client/index.ts";
+import { controllerOf, keyOf, rolloutGuardOf, selectorFromLabels, selectorMatches } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import { byControllerUid, byNamespace, controllerUidIndex, namespaceIndex } from "../shared/pods.ts";
 
 const guardedByNamespace = "guardedByNamespace";

@@ -1,6 +1,6 @@
 /** Which Services the autoscalers follow. */
-import type { Informer } from "../../../api/client/index.ts";
-import type { HorizontalPodAutoscaler, MetricSpec } from "../../../api/types/autoscaling.v2.ts";
+import type { Informer } from "#api/client/index.ts";
+import type { HorizontalPodAutoscaler, MetricSpec } from "#api/types/autoscaling.v2.ts";
 
 /** The metric of Services that the cluster measures itself. Adapters for Prometheus and others have no such name. */
 const requestRateMetric = "kubun-requests-per-second";

@@ -1,5 +1,5 @@
 /** The reports of the proxies as they arrive, with times of this server's own monotonic clock. */
-import type { Informer, InformerChange } from "../../../api/client/index.ts";
+import type { Informer, InformerChange } from "#api/client/index.ts";
 import {
   keyOf,
   noTraffic,
@@ -8,8 +8,8 @@ import {
   type TrafficCounts,
   type TrafficReport,
   trafficReportMs,
-} from "../../../api/index.ts";
-import type { Cancel, Clock } from "../../../lib/base/index.ts";
+} from "#api/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 
 interface Arrival<T> {
   readonly atMs: number;

@@ -1,7 +1,7 @@
 /** Each namespace has a ServiceAccount called `default`, which pods use that name none. */
-import { isNamespaceTerminating, isReason } from "../../../api/index.ts";
-import type { Namespace } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isNamespaceTerminating, isReason } from "#api/index.ts";
+import type { Namespace } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 
 const { namespaces: namespaceResource, serviceAccounts: serviceAccountResource } = resourceReferences;

@@ -1,7 +1,7 @@
 /** Marks ServiceCIDRs as ready, and keeps deleted ones while Services have addresses of them. */
-import { formatTime, setCondition } from "../../../api/index.ts";
-import type { ServiceCIDR } from "../../../api/types/networking.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { formatTime, setCondition } from "#api/index.ts";
+import type { ServiceCIDR } from "#api/types/networking.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watchChanges } from "../controller.ts";
 import { removeFinalizer, unlessChanged, writeStatus } from "../shared/writes.ts";
 import { stateOf } from "./plan.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { formatTime } from "../../../api/index.ts";
-import type { ServiceCIDR } from "../../../api/types/networking.v1.ts";
+import { formatTime } from "#api/index.ts";
+import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { stateOf } from "./plan.ts";
 

@@ -1,7 +1,7 @@
 /** Whether a ServiceCIDR can be used, and when a deleted one may go. Pure. */
-import { parseTime } from "../../../api/index.ts";
-import type { IPAddress, ServiceCIDR } from "../../../api/types/networking.v1.ts";
-import { cidrContains, parseCidr, parseIp } from "../../../lib/base/index.ts";
+import { parseTime } from "#api/index.ts";
+import type { IPAddress, ServiceCIDR } from "#api/types/networking.v1.ts";
+import { cidrContains, parseCidr, parseIp } from "#lib/base/index.ts";
 
 /** API servers that have not heard of the deletion may still take addresses from the range. */
 const graceMs = 10_000;

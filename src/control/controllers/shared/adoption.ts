@@ -1,6 +1,6 @@
 /** Carries out what claim.ts decides: adds and removes owner references. */
-import { isReason, newControllerRef, type KubeObject } from "../../../api/index.ts";
-import { apiVersionOf, type Client, type ResourceReference } from "../../../api/client/index.ts";
+import { isReason, newControllerRef, type KubeObject } from "#api/index.ts";
+import { apiVersionOf, type Client, type ResourceReference } from "#api/client/index.ts";
 import type { Claim } from "./claim.ts";
 
 export interface AdoptionOptions<O extends KubeObject, T extends KubeObject> {

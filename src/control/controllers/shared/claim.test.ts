@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { selectorFromLabels } from "../../../api/index.ts";
+import { selectorFromLabels } from "#api/index.ts";
 import { claimChildren } from "./claim.ts";
 import { testPod } from "./test-objects.ts";
 

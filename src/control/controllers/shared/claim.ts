@@ -2,7 +2,7 @@
  * Which objects an owner controls, adopts and releases, as its selector says. Pure; adoption.ts writes the owner
  * references.
  */
-import { controllerOf, selectorMatches, type KubeObject, type Selector } from "../../../api/index.ts";
+import { controllerOf, selectorMatches, type KubeObject, type Selector } from "#api/index.ts";
 
 export interface Claim<T extends KubeObject> {
   /** Controlled by the owner and selected, also while they are being deleted. */

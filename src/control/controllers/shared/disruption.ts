@@ -1,7 +1,7 @@
 /** Deletes pods, with the reason in the condition DisruptionTarget of their status. */
-import { formatTime, isReason, setCondition } from "../../../api/index.ts";
-import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
-import { resourceReferences, type Client } from "../../../api/client/index.ts";
+import { formatTime, isReason, setCondition } from "#api/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
+import { resourceReferences, type Client } from "#api/client/index.ts";
 
 export interface Disruption {
   readonly reason: string;

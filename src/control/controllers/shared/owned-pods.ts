@@ -6,10 +6,10 @@ import {
   selectorFromLabelSelector,
   selectorMatches,
   type KubeObject,
-} from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { LabelSelector } from "../../../api/types/meta.v1.ts";
-import { resourceReferences, type Client, type Informer, type ResourceReference } from "../../../api/client/index.ts";
+} from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
+import { resourceReferences, type Client, type Informer, type ResourceReference } from "#api/client/index.ts";
 import { applyClaim } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
 import { byControllerUid, byNamespace, namespaceIndex, orphansByNamespace } from "./pods.ts";

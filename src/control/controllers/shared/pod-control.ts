@@ -1,9 +1,9 @@
 /**
  * Creates and deletes pods for controllers, reports it in events, and remembers what the informer does not show yet.
  */
-import { cloneJson } from "../../../lib/base/index.ts";
-import { isNamespaceTerminating, isReason, newControllerRef, type KubeObject } from "../../../api/index.ts";
-import type { Pod, PodTemplateSpec } from "../../../api/types/core.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { isNamespaceTerminating, isReason, newControllerRef, type KubeObject } from "#api/index.ts";
+import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import {
   apiVersionOf,
   createOwnWrites,
@@ -13,7 +13,7 @@ import {
   type Informer,
   type OwnWrites,
   type ResourceReference,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 import { errorText } from "./failures.ts";
 import { inSlowStartBatches } from "./slow-start.ts";
 

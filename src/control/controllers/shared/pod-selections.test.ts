@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { keyOf, type KubeObject, selectorFromLabelSelector, selectorMatches } from "../../../api/index.ts";
-import type { Pod, Service } from "../../../api/types/core.v1.ts";
-import type { LabelSelector } from "../../../api/types/meta.v1.ts";
+import { keyOf, type KubeObject, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { Pod, Service } from "#api/types/core.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { createPodSelections } from "./pod-selections.ts";
 import { testInformer, testPod, testService } from "./test-objects.ts";
 

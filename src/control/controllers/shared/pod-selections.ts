@@ -2,17 +2,10 @@
  * Which objects (Services, PodDisruptionBudgets) select which pods, updated with each change of a pod or selector. So
  * the cost of a change does not depend on the number of pods in the namespace.
  */
-import { equalJson } from "../../../lib/base/index.ts";
-import {
-  keyOf,
-  labelPairs,
-  requiredLabels,
-  selectorMatches,
-  type KubeObject,
-  type Selector,
-} from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Informer } from "../../../api/client/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { keyOf, labelPairs, requiredLabels, selectorMatches, type KubeObject, type Selector } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Informer } from "#api/client/index.ts";
 import { byNamespace } from "./pods.ts";
 
 export interface PodSelections {

@@ -1,7 +1,7 @@
 /** State and indexes of pods, for several controllers. */
-import { controllerOf, findCondition, isConditionTrue, parseTime } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Informer } from "../../../api/client/index.ts";
+import { controllerOf, findCondition, isConditionTrue, parseTime } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Informer } from "#api/client/index.ts";
 import type { Watch } from "../controller.ts";
 
 /** Neither finished nor being deleted. */

@@ -1,14 +1,14 @@
 /** Reads and writes the ControllerRevisions of a workload, as revision-plan.ts decides. */
-import { isControlledBy, isReason, selectorFromLabelSelector, semanticallyEqual } from "../../../api/index.ts";
-import type { ControllerRevision } from "../../../api/types/apps.v1.ts";
-import type { LabelSelector } from "../../../api/types/meta.v1.ts";
+import { isControlledBy, isReason, selectorFromLabelSelector, semanticallyEqual } from "#api/index.ts";
+import type { ControllerRevision } from "#api/types/apps.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
   createOwnWrites,
   resourceReferences,
   type Client,
   type InformerSet,
   type ResourceReference,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 import type { KeyMemory, PolicyRule } from "../controller.ts";
 import { applyClaim } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";

@@ -2,17 +2,11 @@
  * The earlier templates of a workload, as ControllerRevisions. `kubectl rollout history|undo` reads them, and pods of
  * an older revision are created from them. Pure.
  */
-import { cloneJson } from "../../../lib/base/index.ts";
-import {
-  canonicalJson,
-  newControllerRef,
-  podTemplateHash,
-  semanticallyEqual,
-  type KubeObject,
-} from "../../../api/index.ts";
-import type { ControllerRevision } from "../../../api/types/apps.v1.ts";
-import type { PodTemplateSpec } from "../../../api/types/core.v1.ts";
-import { apiVersionOf, type ResourceReference } from "../../../api/client/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { canonicalJson, newControllerRef, podTemplateHash, semanticallyEqual, type KubeObject } from "#api/index.ts";
+import type { ControllerRevision } from "#api/types/apps.v1.ts";
+import type { PodTemplateSpec } from "#api/types/core.v1.ts";
+import { apiVersionOf, type ResourceReference } from "#api/client/index.ts";
 
 /** On a ControllerRevision of a StatefulSet: the hash in its name. */
 const revisionHashLabel = "controller.kubernetes.io/hash";

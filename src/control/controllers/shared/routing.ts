@@ -1,6 +1,6 @@
 /** For the controllers of Ingresses and Gateways. Hosts, paths and ports are shared, so each plans all objects together. */
-import { GatewayInformers, type InformerSet, resourceReferences } from "../../../api/client/index.ts";
-import { RoutingSource } from "../../../api/routing/index.ts";
+import { GatewayInformers, type InformerSet, resourceReferences } from "#api/client/index.ts";
+import { RoutingSource } from "#api/routing/index.ts";
 import type { Watch } from "../controller.ts";
 
 /** `watch` wakes `keys` at the start, and whenever the plan may have changed. Writers of a status need `withStatus`, after conflicts. */

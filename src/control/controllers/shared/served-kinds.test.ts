@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { DiscoveredResource } from "../../../api/client/index.ts";
+import type { DiscoveredResource } from "#api/client/index.ts";
 import { nextKinds } from "./served-kinds.ts";
 
 const kind = (group: string, version: string, plural = "things"): DiscoveredResource => ({

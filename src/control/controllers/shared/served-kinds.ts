@@ -2,8 +2,8 @@
  * The kinds that are served, for controllers that handle all kinds. Discovery is repeated after changes of
  * CustomResourceDefinitions and APIServices, and every 30 seconds.
  */
-import type { KubeObject } from "../../../api/index.ts";
-import type { Cancel, World } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import {
   type Client,
   type DiscoveredResource,
@@ -11,7 +11,7 @@ import {
   type InformerSet,
   type ResourceReference,
   resourceReferences,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 
 /** After a change, the next discovery waits for this time, so that several changes need only one. */
 const settleMs = 100;

@@ -1,8 +1,8 @@
 /** For Endpoints and EndpointSlices: which pods are endpoints of a Service, with which address and ports. Pure. */
-import { familyOf, type IpFamily } from "../../../lib/base/index.ts";
-import { isSidecar, selectorFromLabels, type Selector } from "../../../api/index.ts";
-import type { Container, Pod, Service } from "../../../api/types/core.v1.ts";
-import type { EndpointPort } from "../../../api/types/discovery.v1.ts";
+import { familyOf, type IpFamily } from "#lib/base/index.ts";
+import { isSidecar, selectorFromLabels, type Selector } from "#api/index.ts";
+import type { Container, Pod, Service } from "#api/types/core.v1.ts";
+import type { EndpointPort } from "#api/types/discovery.v1.ts";
 import { isPodTerminal } from "./pods.ts";
 
 export const headlessLabel = "service.kubernetes.io/headless";

@@ -1,7 +1,7 @@
 /** Small objects and an informer for tests. */
-import { formatTime, keyOf, type KubeObject } from "../../../api/index.ts";
-import type { Pod, PodSpec, PodStatus, Service, ServiceSpec } from "../../../api/types/core.v1.ts";
-import type { Informer, InformerChange } from "../../../api/client/index.ts";
+import { formatTime, keyOf, type KubeObject } from "#api/index.ts";
+import type { Pod, PodSpec, PodStatus, Service, ServiceSpec } from "#api/types/core.v1.ts";
+import type { Informer, InformerChange } from "#api/client/index.ts";
 
 export const startMs = Date.UTC(2026, 0, 1);
 

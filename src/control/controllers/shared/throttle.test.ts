@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { Throttle, podsPerMsCounted } from "./throttle.ts";
 
 test("the delay grows with the number of pods, and small sets have none", async () => {

@@ -3,7 +3,7 @@
  * each pod wakes its controller several times while it starts. Without a limit, the total cost would grow with the
  * square.
  */
-import type { Clock } from "../../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 
 /** For controllers that only count pods: a run for 1,000 pods every 50 ms at most, and for 10,000 pods every 500 ms. */
 export const podsPerMsCounted = 20;

@@ -2,10 +2,10 @@
  * Reads and writes whose usual refusals are no failures. An object that has changed or gone since it was read wakes its
  * key again, so the controller need not try again by itself.
  */
-import { isReason, semanticallyEqual, type KubeObject } from "../../../api/index.ts";
-import type { Client, DeleteOptions, ResourceReference } from "../../../api/client/index.ts";
+import { isReason, semanticallyEqual, type KubeObject } from "#api/index.ts";
+import type { Client, DeleteOptions, ResourceReference } from "#api/client/index.ts";
 
-export { ifFound } from "../../../api/client/index.ts";
+export { ifFound } from "#api/client/index.ts";
 
 /** Undefined when the object has changed since it was read, or is gone. */
 export async function unlessChanged<T>(write: Promise<T>): Promise<T | undefined> {

@@ -1,14 +1,14 @@
 /** The PersistentVolumeClaims of a StatefulSet's pods. */
-import { isReason, keyOf } from "../../../api/index.ts";
-import type { StatefulSet } from "../../../api/types/apps.v1.ts";
-import type { PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
+import { isReason, keyOf } from "#api/index.ts";
+import type { StatefulSet } from "#api/types/apps.v1.ts";
+import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import {
   resourceReferences,
   type Client,
   type EventRecorder,
   type Informer,
   type InformerSet,
-} from "../../../api/client/index.ts";
+} from "#api/client/index.ts";
 import { errorText } from "../shared/failures.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 import { claimsOf, ordinalOf, ownersOfClaim, replicasOf, startOf } from "./members.ts";

@@ -1,7 +1,7 @@
 /** Keeps the pods of StatefulSets, each with its own name and its own PersistentVolumeClaims. */
-import type { StatefulSet } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import type { StatefulSet } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, type PodEventText } from "../shared/pod-control.ts";

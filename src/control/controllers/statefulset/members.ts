@@ -1,10 +1,10 @@
 /** The pods of a StatefulSet: names, ordinals and claims. Pure. */
-import { cloneJson } from "../../../lib/base/index.ts";
-import { newControllerRef, semanticallyEqual } from "../../../api/index.ts";
-import type { ControllerRevision, StatefulSet } from "../../../api/types/apps.v1.ts";
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
-import type { PersistentVolumeClaim, Pod, Volume } from "../../../api/types/core.v1.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { newControllerRef, semanticallyEqual } from "#api/index.ts";
+import type { ControllerRevision, StatefulSet } from "#api/types/apps.v1.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
+import type { PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { podRevisionLabel, templateOf } from "../shared/revision-plan.ts";
 import { podFromTemplate } from "../shared/pod-control.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { ControllerRevision, StatefulSet, StatefulSetSpec } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { ControllerRevision, StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod, type PodFacts } from "../shared/test-objects.ts";
 import { claimsOf, newMember, ownersOfClaim } from "./members.ts";
 import { planStatefulSet, type StatefulSetFacts } from "./plan.ts";

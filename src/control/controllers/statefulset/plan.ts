@@ -5,9 +5,9 @@
  * available, and deleted from the highest. With `podManagementPolicy: Parallel` all steps are made at once, and a
  * roll-out respects `maxUnavailable`.
  */
-import { resolveIntOrPercent } from "../../../api/index.ts";
-import type { ControllerRevision, StatefulSet, StatefulSetStatus } from "../../../api/types/apps.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { resolveIntOrPercent } from "#api/index.ts";
+import type { ControllerRevision, StatefulSet, StatefulSetStatus } from "#api/types/apps.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { podRevisionLabel } from "../shared/revision-plan.ts";
 import { availableInMs, isPodReady, isPodTerminal } from "../shared/pods.ts";
 import { newMember, ordinalOf, replicasOf, startOf } from "./members.ts";

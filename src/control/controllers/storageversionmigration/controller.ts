@@ -2,14 +2,9 @@
  * Writes all objects of a resource again, so that the store has them in the present storage version. Afterwards the
  * CustomResourceDefinition of the resource lists only that version as stored, and older ones can be removed from it.
  */
-import {
-  type Client,
-  type DiscoveredResource,
-  discoverResources,
-  resourceReferences,
-} from "../../../api/client/index.ts";
-import { formatTime, isConditionTrue, isReason, type KubeObject, parseTime, setCondition } from "../../../api/index.ts";
-import type { StorageVersionMigration } from "../../../api/types/storagemigration.v1.ts";
+import { type Client, type DiscoveredResource, discoverResources, resourceReferences } from "#api/client/index.ts";
+import { formatTime, isConditionTrue, isReason, type KubeObject, parseTime, setCondition } from "#api/index.ts";
+import type { StorageVersionMigration } from "#api/types/storagemigration.v1.ts";
 import { defineController } from "../controller.ts";
 import { supports } from "../shared/served-kinds.ts";
 import { ifFound, unlessChanged, writeStatus } from "../shared/writes.ts";

@@ -1,5 +1,5 @@
 /** Writes a Warning Event about each object that asks for a feature which is disabled or missing (`features.ts`). */
-import { keyOf, parseTime } from "../../../api/index.ts";
+import { keyOf, parseTime } from "#api/index.ts";
 import { type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
 import { reportOf, unservedFeatures } from "./features.ts";
 

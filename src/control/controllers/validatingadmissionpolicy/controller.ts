@@ -1,14 +1,9 @@
 /** The status of ValidatingAdmissionPolicies: type errors of their expressions, for the kinds that they name. */
-import { groupVersion, typeOf, typeOfKind } from "../../../api/index.ts";
-import type { ExpressionWarning, ValidatingAdmissionPolicy } from "../../../api/types/admissionregistration.v1.ts";
-import {
-  type Client,
-  type DiscoveredResource,
-  discoverResources,
-  resourceReferences,
-} from "../../../api/client/index.ts";
-import { resourcesOf } from "../../../api/crd/index.ts";
-import { type KindType, typeWarnings } from "../../../api/policies/index.ts";
+import { groupVersion, typeOf, typeOfKind } from "#api/index.ts";
+import type { ExpressionWarning, ValidatingAdmissionPolicy } from "#api/types/admissionregistration.v1.ts";
+import { type Client, type DiscoveredResource, discoverResources, resourceReferences } from "#api/client/index.ts";
+import { resourcesOf } from "#api/crd/index.ts";
+import { type KindType, typeWarnings } from "#api/policies/index.ts";
 import { defineController } from "../controller.ts";
 import { ifFound, writeStatus } from "../shared/writes.ts";
 import { namedResources } from "./plan.ts";

@@ -1,6 +1,6 @@
 /** The kinds for which the expressions of a policy are checked. */
-import type { KindName } from "../../../api/index.ts";
-import type { ValidatingAdmissionPolicySpec } from "../../../api/types/admissionregistration.v1.ts";
+import type { KindName } from "#api/index.ts";
+import type { ValidatingAdmissionPolicySpec } from "#api/types/admissionregistration.v1.ts";
 
 const kindsMax = 10;
 

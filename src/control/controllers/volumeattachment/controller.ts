@@ -2,17 +2,10 @@
  * Creates a VolumeAttachment for each node whose pods need a CSI volume, and deletes it when the node has unmounted the
  * volume. The attacher of the driver does the work, and holds the object with a finalizer until it has detached.
  */
-import {
-  attachmentName,
-  isBoundTo,
-  keyOf,
-  needsAttachment,
-  semanticallyEqual,
-  uniqueVolumeName,
-} from "../../../api/index.ts";
-import { createOwnWrites, type InformerSet, resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolume, Pod } from "../../../api/types/core.v1.ts";
-import type { VolumeAttachment } from "../../../api/types/storage.v1.ts";
+import { attachmentName, isBoundTo, keyOf, needsAttachment, semanticallyEqual, uniqueVolumeName } from "#api/index.ts";
+import { createOwnWrites, type InformerSet, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import type { VolumeAttachment } from "#api/types/storage.v1.ts";
 import {
   catchUpMs,
   type ControllerContext,

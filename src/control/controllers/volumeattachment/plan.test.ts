@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Node } from "../../../api/types/core.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { mayDetach, planAttachments, unmountPatienceMs } from "./plan.ts";
 
 test("an exclusive volume goes to one node, and only while no other has it", () => {

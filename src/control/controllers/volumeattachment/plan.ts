@@ -1,6 +1,6 @@
 /** To which nodes one volume is attached, and from which it is detached. Pure. */
-import { isConditionTrue } from "../../../api/index.ts";
-import type { Node, PersistentVolume, Pod } from "../../../api/types/core.v1.ts";
+import { isConditionTrue } from "#api/index.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { isOutOfService } from "../pod-gc/plan.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 

@@ -10,9 +10,9 @@ import {
   snapshotResources,
   type VolumeSnapshot,
   type VolumeSnapshotContent,
-} from "../../../api/index.ts";
-import { type Informer, resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import { type Informer, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
   type ControllerContext,
   defineController,

@@ -1,12 +1,6 @@
 /** Creates the kinds of the VolumeSnapshot API and the class `local`, after the start of a cluster and not during it. */
-import {
-  isReason,
-  localVolumeDriver,
-  snapshotDefinitions,
-  snapshotGroup,
-  snapshotResources,
-} from "../../../api/index.ts";
-import { resourceReferences } from "../../../api/client/index.ts";
+import { isReason, localVolumeDriver, snapshotDefinitions, snapshotGroup, snapshotResources } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import type { ControllerDescriptor } from "../controller.ts";
 import { createIfAbsent } from "../shared/writes.ts";
 import { defaultClassAnnotation } from "./plan.ts";

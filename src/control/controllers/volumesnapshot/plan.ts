@@ -8,8 +8,8 @@ import {
   type VolumeSnapshot,
   type VolumeSnapshotClass,
   type VolumeSnapshotContent,
-} from "../../../api/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 
 /** The names are those of upstream's snapshot controller, which sidecars and backup tools know. */
 const prefix = "snapshot.storage.kubernetes.io";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { parseYamlDocuments } from "../../../api/index.ts";
+import { parseYamlDocuments } from "#api/index.ts";
 import { parseSchedulerConfiguration } from "./configuration.ts";
 import { plan } from "../plain/plan.ts";
 import { defaultProfile } from "./default-profile.ts";

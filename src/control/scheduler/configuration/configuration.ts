@@ -2,8 +2,8 @@
  * Reads kube-scheduler's configuration file, a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). Fields
  * without effect here are errors. Pure.
  */
-import type { NodeAffinity, TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
-import { parseDuration } from "../../../lib/base/index.ts";
+import type { NodeAffinity, TopologySpreadConstraint } from "#api/types/core.v1.ts";
+import { parseDuration } from "#lib/base/index.ts";
 import { plugins } from "../plugins/index.ts";
 import type { PluginName, Profile, ScoringStrategy, ShapePoint, WeightedResource } from "./profile.ts";
 import type { Extender } from "../extenders/extender-clients.ts";

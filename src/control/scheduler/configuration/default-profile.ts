@@ -1,5 +1,5 @@
 /** The profile of a scheduler without a configuration: all plugins, with the defaults of upstream. */
-import type { TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
+import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import { plugins } from "../plugins/index.ts";
 import type { WeightedResource, Profile } from "./profile.ts";
 

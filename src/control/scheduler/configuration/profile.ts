@@ -2,7 +2,7 @@
  * A profile: the plugins that take part, with their weights and arguments. Names and defaults are those of
  * KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1).
  */
-import type { NodeAffinity, TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
+import type { NodeAffinity, TopologySpreadConstraint } from "#api/types/core.v1.ts";
 
 export interface WeightedResource {
   readonly name: string;

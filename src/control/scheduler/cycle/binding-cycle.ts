@@ -2,8 +2,8 @@
  * Binds a pod to the node that was chosen for it. Reserving is immediate, so that the next decisions count the pod; the
  * writes to the API follow beside them: first volumes, then devices, then the binding.
  */
-import { resourceReferences } from "../../../api/client/index.ts";
-import { hasResourceClaims, isNamespaceTerminating, isReason } from "../../../api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { hasResourceClaims, isNamespaceTerminating, isReason } from "#api/index.ts";
 import { schedulerNameOf } from "../engine/profile-engines.ts";
 import type { ExtenderClients } from "../extenders/extender-clients.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";

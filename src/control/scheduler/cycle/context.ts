@@ -1,7 +1,7 @@
 /** What the parts of a scheduler share. Each part picks what it needs. */
-import type { Client } from "../../../api/client/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import type { Client } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import type { DeviceBinder } from "../devices/device-binder.ts";
 import type { ProfileEngines } from "../engine/profile-engines.ts";
 import type { PodGroupLister } from "../gangs/pod-groups.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { plugins } from "../plugins/index.ts";
 import { SchedulingQueue } from "../queue/scheduling-queue.ts";
 import { testState, testPod } from "../test-objects.ts";

@@ -2,7 +2,7 @@
  * Schedules the pods of the queue one after the other. Writes to the API run meanwhile; if there are too many of them,
  * scheduling pauses. Other work of the thread gets its turn after a few milliseconds.
  */
-import type { Cancel, Clock } from "../../../lib/base/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { QueuedPod, SchedulingQueue } from "../queue/scheduling-queue.ts";
 
 const turnMs = 5;

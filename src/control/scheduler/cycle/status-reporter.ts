@@ -1,8 +1,8 @@
 /** Writes Events about pods, and the condition that says why a pod waits. Words and reasons are upstream's. */
-import { createEventRecorder, resourceReferences, type Client } from "../../../api/client/index.ts";
-import { findCondition, formatTime, isReason, setCondition } from "../../../api/index.ts";
-import type { Pod, PodCondition } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { createEventRecorder, resourceReferences, type Client } from "#api/client/index.ts";
+import { findCondition, formatTime, isReason, setCondition } from "#api/index.ts";
+import type { Pod, PodCondition } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 
 export interface RefusalReport {
   readonly type: "unschedulable" | "gated";

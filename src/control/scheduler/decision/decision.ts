@@ -1,5 +1,5 @@
 /** What becomes of a pod that asks for a node. */
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { Preemption } from "../preemption/preemption.ts";
 

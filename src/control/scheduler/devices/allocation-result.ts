@@ -2,14 +2,14 @@
  * The AllocationResult for the status of a claim: its devices, their configuration, and the nodes that can reach them.
  * Pure.
  */
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { NodeSelector, NodeSelectorRequirement } from "../../../api/types/core.v1.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { NodeSelector, NodeSelectorRequirement } from "#api/types/core.v1.ts";
 import type {
   AllocationResult,
   DeviceAllocationConfiguration,
   DeviceRequestAllocationResult,
   ResourceClaim,
-} from "../../../api/types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import type { PickedDevice } from "./picked-device.ts";
 import { formatConsumption } from "./capacity.ts";
 import type { DeviceLocation } from "./pools.ts";

@@ -10,7 +10,7 @@ import type {
   DeviceRequestAllocationResult,
   ResourceClaim,
   ResourceSlice,
-} from "../../../api/types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import { testNode } from "../test-objects.ts";
 import { allocate } from "./allocator.ts";
 import { testClaim, testClass, testDevices, testDriver, testRequest, testSlice } from "./test-devices.ts";

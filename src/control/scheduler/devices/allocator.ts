@@ -2,8 +2,8 @@
  * Allocates devices to claims on one node (KEP-4381): a depth-first search over requests and devices, which takes the
  * first solution. Pure.
  */
-import { tolerates } from "../../../api/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
+import { tolerates } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type {
   AllocationResult,
   DeviceClass,
@@ -12,7 +12,7 @@ import type {
   DeviceToleration,
   ExactDeviceRequest,
   ResourceClaim,
-} from "../../../api/types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import { allocationResult } from "./allocation-result.ts";
 import { consumptionOf, hasRoom, type Consumption } from "./capacity.ts";
 import { isAllowed } from "./constraints.ts";

@@ -2,8 +2,8 @@
  * Devices that a controller must prepare before the pod can be bound (KEP-5007). Conditions in the claim say when they
  * are ready. Pure.
  */
-import { isConditionTrue } from "../../../api/index.ts";
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { isConditionTrue } from "#api/index.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 
 /** Text: why the devices cannot become ready. */
 export function areDevicesReady({ status }: ResourceClaim): boolean | string {

@@ -6,13 +6,8 @@ import {
   quantityFromValue,
   quantityValue,
   type Quantity,
-} from "../../../api/index.ts";
-import type {
-  CapacityRequestPolicy,
-  CapacityRequirements,
-  Device,
-  DeviceCapacity,
-} from "../../../api/types/resource.v1.ts";
+} from "#api/index.ts";
+import type { CapacityRequestPolicy, CapacityRequirements, Device, DeviceCapacity } from "#api/types/resource.v1.ts";
 
 /** Amounts by name of the capacity. */
 export type Consumption = ReadonlyMap<string, Quantity>;

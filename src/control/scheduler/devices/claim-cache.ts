@@ -2,14 +2,10 @@
  * ResourceClaims as the API shows them, with the allocations that the scheduler has decided but not written yet.
  * Decisions read this cache, so no device is allocated twice. Pure.
  */
-import { compareResourceVersions } from "../../../api/client/index.ts";
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type {
-  AllocationResult,
-  ResourceClaim,
-  ResourceClaimConsumerReference,
-} from "../../../api/types/resource.v1.ts";
+import { compareResourceVersions } from "#api/client/index.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { AllocationResult, ResourceClaim, ResourceClaimConsumerReference } from "#api/types/resource.v1.ts";
 import type { DeviceUsage } from "./allocator.ts";
 import { parseConsumption, type Consumption } from "./capacity.ts";
 

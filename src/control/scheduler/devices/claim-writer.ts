@@ -1,9 +1,9 @@
 /** Writes allocations and reservations into ResourceClaims. */
-import { resourceReferences, type Client } from "../../../api/client/index.ts";
-import { deviceFinalizer, formatTime, isReason, isReservedFor, semanticallyEqual } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { AllocationResult, ResourceClaim } from "../../../api/types/resource.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { resourceReferences, type Client } from "#api/client/index.ts";
+import { deviceFinalizer, formatTime, isReason, isReservedFor, semanticallyEqual } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { claimKey } from "./claim-cache.ts";
 
 /** Drivers and the ResourceClaim controller write to claims as well, so that writes may conflict. */

@@ -1,13 +1,7 @@
 /** The ResourceClaims of a pod: whether it may use them, and on which nodes. Pure. */
-import {
-  isClaimToBeMade,
-  isControlledBy,
-  isReservedFor,
-  nodeTestFromSelector,
-  resourceClaimKeys,
-} from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
-import type { AllocationResult, DeviceRequest, ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { isClaimToBeMade, isControlledBy, isReservedFor, nodeTestFromSelector, resourceClaimKeys } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { AllocationResult, DeviceRequest, ResourceClaim } from "#api/types/resource.v1.ts";
 import { allocate, type DeviceFacts } from "./allocator.ts";
 import type { DeviceChanges } from "./pools.ts";
 

@@ -1,5 +1,5 @@
 /** Constraints between the devices of one claim: attributes that must match or differ. Pure. */
-import type { DeviceAttribute, DeviceConstraint } from "../../../api/types/resource.v1.ts";
+import type { DeviceAttribute, DeviceConstraint } from "#api/types/resource.v1.ts";
 import type { PooledDevice } from "./pools.ts";
 
 /** A device, with the names of its request: `request`, and `request/alternative` for an alternative. */

@@ -1,15 +1,9 @@
 /** Allocates devices to the ResourceClaims of a pod once its node is chosen, and waits until the devices are ready. */
-import type { Client, InformerSet } from "../../../api/client/index.ts";
-import {
-  classOfResource,
-  deviceResources,
-  hasResourceClaims,
-  isReservedFor,
-  resourceClaimKeys,
-} from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { AllocationResult, ResourceClaim } from "../../../api/types/resource.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import type { Client, InformerSet } from "#api/client/index.ts";
+import { classOfResource, deviceResources, hasResourceClaims, isReservedFor, resourceClaimKeys } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { InformerWaits } from "../state/informer-waits.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { areDevicesReady } from "./binding-conditions.ts";

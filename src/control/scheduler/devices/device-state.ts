@@ -1,7 +1,7 @@
 /** Follows ResourceClaims, DeviceClasses and ResourceSlices, and answers the questions of decisions about them. */
-import { resourceReferences, type Informer, type InformerChange, type InformerSet } from "../../../api/client/index.ts";
-import { selectsDevice, semanticallyEqual } from "../../../api/index.ts";
-import type { DeviceClass, DeviceTaintRule, ResourceClaim, ResourceSlice } from "../../../api/types/resource.v1.ts";
+import { resourceReferences, type Informer, type InformerChange, type InformerSet } from "#api/client/index.ts";
+import { selectsDevice, semanticallyEqual } from "#api/index.ts";
+import type { DeviceClass, DeviceTaintRule, ResourceClaim, ResourceSlice } from "#api/types/resource.v1.ts";
 import { ClaimCache, claimKey } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
 import { Pools } from "./pools.ts";

@@ -1,6 +1,6 @@
 /** What DynamicResources does for a pod that fits on no node: it finds a claim that should get other devices. Pure. */
-import { hasResourceClaims, nodeTestFromSelector } from "../../../api/index.ts";
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { hasResourceClaims, nodeTestFromSelector } from "#api/index.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";

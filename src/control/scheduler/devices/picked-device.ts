@@ -1,5 +1,5 @@
 /** What the search of the allocator finds. */
-import type { DeviceClass, ExactDeviceRequest } from "../../../api/types/resource.v1.ts";
+import type { DeviceClass, ExactDeviceRequest } from "#api/types/resource.v1.ts";
 import type { Consumption } from "./capacity.ts";
 import type { PooledDevice } from "./pools.ts";
 

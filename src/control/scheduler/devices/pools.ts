@@ -2,9 +2,9 @@
  * Pools of devices, made from the ResourceSlices of drivers. Only the newest generation of a pool counts, and only when
  * all of its slices exist. Pure.
  */
-import { nodeTestFromSelector, parseQuantity, type NodeTest } from "../../../api/index.ts";
-import type { Node, NodeSelector } from "../../../api/types/core.v1.ts";
-import type { Counter, Device, ResourceSlice } from "../../../api/types/resource.v1.ts";
+import { nodeTestFromSelector, parseQuantity, type NodeTest } from "#api/index.ts";
+import type { Node, NodeSelector } from "#api/types/core.v1.ts";
+import type { Counter, Device, ResourceSlice } from "#api/types/resource.v1.ts";
 
 /** Values of counters by `set/name`, in billionths. */
 export type Amounts = ReadonlyMap<string, bigint>;

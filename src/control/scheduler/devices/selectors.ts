@@ -1,7 +1,7 @@
 /** Evaluates device selectors, which are CEL expressions such as `device.driver == "gpu.example.com"`. Pure. */
-import type { DeviceSelector } from "../../../api/types/resource.v1.ts";
-import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructValue } from "../../../api/cel/index.ts";
-import { LruMap } from "../../../lib/base/index.ts";
+import type { DeviceSelector } from "#api/types/resource.v1.ts";
+import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructValue } from "#api/cel/index.ts";
+import { LruMap } from "#lib/base/index.ts";
 import type { PooledDevice } from "./pools.ts";
 
 /** Expressions kept at most. */

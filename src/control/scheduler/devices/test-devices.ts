@@ -8,7 +8,7 @@ import type {
   ResourceClaim,
   ResourceSlice,
   ResourceSliceSpec,
-} from "../../../api/types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import { ClaimCache } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
 import { Pools } from "./pools.ts";

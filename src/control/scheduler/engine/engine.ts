@@ -3,7 +3,7 @@
  * pods and many decisions have in common is computed once and follows changes. A decision is then a pass or two over
  * typed arrays. Pure.
  */
-import { LruMap } from "../../../lib/base/index.ts";
+import { LruMap } from "#lib/base/index.ts";
 import type { Decision, ScoredNode } from "../decision/decision.ts";
 import { allUnavailable, noNodes, unavailable, withNotes } from "../decision/messages.ts";
 import { findIdleClaim } from "../devices/idle-claims.ts";

@@ -5,7 +5,7 @@ import type { Decision } from "../decision/decision.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import type { ClusterEvent } from "../state/cluster-state.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { Engine } from "./engine.ts";
 import type { ClusterIndex } from "./index/cluster-index.ts";
 

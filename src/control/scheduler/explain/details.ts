@@ -8,8 +8,8 @@ import {
   requirementFromExpression,
   selectorMatches,
   type Requirement,
-} from "../../../api/index.ts";
-import type { NodeSelectorTerm, Pod } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { NodeSelectorTerm, Pod } from "#api/types/core.v1.ts";
 import { affinityReasons, insufficient } from "../decision/messages.ts";
 import { isPortTaken, type NodeInfo } from "../state/node-info.ts";
 import type { Snapshot } from "../plugins/plugin.ts";

@@ -1,8 +1,8 @@
 /**
  * What `agent plan` shows: why a pod does or does not fit on each node, and where pods of a manifest would go. Pure.
  */
-import type { Selector } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Selector } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { detailOf, nameOf } from "./details.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { plan, type SchedulingPlan } from "../plain/plan.ts";

@@ -1,5 +1,5 @@
 /** Adds the claims and volumes of a manifest to a snapshot. Pure. */
-import type { PersistentVolume, PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import { bindCompleted, waitsForNode, type StorageLister } from "../storage/claims.ts";
 

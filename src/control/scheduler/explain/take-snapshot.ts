@@ -1,6 +1,6 @@
 /** Lists everything that decisions depend on, once. */
-import type { World } from "../../../lib/base/index.ts";
-import { createInformerSet, resourceReferences, type Client, type InformerSet } from "../../../api/client/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { createInformerSet, resourceReferences, type Client, type InformerSet } from "#api/client/index.ts";
 import { ClusterState } from "../state/cluster-state.ts";
 import { DeviceState } from "../devices/device-state.ts";
 import { followListers } from "../state/listers.ts";

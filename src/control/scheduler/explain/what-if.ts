@@ -1,5 +1,5 @@
 /** A copy of the cluster on which the scheduler's engine tries placements, for the node autoscaler. Pure. */
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { defaultProfile } from "../configuration/default-profile.ts";
 import type { Profile } from "../configuration/profile.ts";
 import { Engine } from "../engine/engine.ts";

@@ -2,7 +2,7 @@
  * Calls HTTP extenders as kube-scheduler does (k8s.io/kube-scheduler/extender/v1). Extenders remove nodes, add to
  * scores, choose among preemptions, and bind pods.
  */
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { ScoredNode } from "../decision/decision.ts";
 import { preemptionOf, type Preemption } from "../preemption/preemption.ts";
 import type { PodInfo } from "../state/pod-template.ts";

@@ -2,7 +2,7 @@
  * Lets extenders choose the node of a pod, or its victims. The cluster may change while they answer, so the choice is
  * checked again before it counts.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { BindingCycle } from "../cycle/binding-cycle.ts";
 import { podName, type SchedulerContext } from "../cycle/context.ts";
 import type { FailureHandler } from "../cycle/failure-handler.ts";

@@ -1,6 +1,6 @@
 /** Gangs: pods of a PodGroup that are scheduled together or not at all (KEP-4671). Pure. */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodGroup } from "../../../api/types/scheduling.v1beta1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodGroup } from "#api/types/scheduling.v1beta1.ts";
 import type { PluginName } from "../configuration/profile.ts";
 
 export interface PodGroupLister {

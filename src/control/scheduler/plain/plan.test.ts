@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { testNode as node, testState, testPod as pod, type TestState } from "../test-objects.ts";
 import { plan, type SchedulingPlan } from "./plan.ts";
 

@@ -2,7 +2,7 @@
  * The reference for the engine: every plugin looks at every node. `agent plan` explains decisions with it, and
  * `test/scheduler` compares the engine with it. Pure.
  */
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { ScoredNode } from "../decision/decision.ts";
 import { allUnavailable, noNodes, unavailable, withNotes } from "../decision/messages.ts";
 import { pickEqual } from "../decision/tie-break.ts";

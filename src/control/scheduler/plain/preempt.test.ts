@@ -1,7 +1,7 @@
 /** Which pods are preempted. Each case also compares the engine with the plain plan. */
 import { expect, test } from "bun:test";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { PodDisruptionBudget } from "../../../api/types/policy.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { testNode, testState, testPod, type PodFacts, type TestState, type TestStateOptions } from "../test-objects.ts";
 import { plan } from "./plan.ts";
 

@@ -1,5 +1,5 @@
-import { hasResourceClaims } from "../../../api/index.ts";
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
+import { hasResourceClaims } from "#api/index.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { allocationsOn, claimsOf, whyResourceClaimsBlock } from "../devices/claims.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 

@@ -1,4 +1,4 @@
-import type { PodSpec } from "../../../api/types/core.v1.ts";
+import type { PodSpec } from "#api/types/core.v1.ts";
 
 /**
  * The nodes that required node affinity names, as the DaemonSet controller writes it for its pods. Undefined if it

@@ -1,4 +1,4 @@
-import { nodeTestFromSelector, nodeTestFromTerm, nodeTestFromPod } from "../../../api/index.ts";
+import { nodeTestFromSelector, nodeTestFromTerm, nodeTestFromPod } from "#api/index.ts";
 import { namedNodes } from "./named-nodes.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 

@@ -1,5 +1,5 @@
-import { isTolerated } from "../../../api/index.ts";
-import type { Taint } from "../../../api/types/core.v1.ts";
+import { isTolerated } from "#api/index.ts";
+import type { Taint } from "#api/types/core.v1.ts";
 import type { Plugin } from "./plugin.ts";
 
 const cordoned: Taint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };

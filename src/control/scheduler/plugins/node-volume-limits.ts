@@ -1,5 +1,5 @@
-import type { PersistentVolume } from "../../../api/types/core.v1.ts";
-import type { CSINode } from "../../../api/types/storage.v1.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
+import type { CSINode } from "#api/types/storage.v1.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import type { StorageLister } from "../storage/claims.ts";
 import type { Plugin } from "./plugin.ts";

@@ -6,8 +6,8 @@ import {
   selectorMatches,
   type NodeTest,
   type Selector,
-} from "../../../api/index.ts";
-import type { Node, TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Node, TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import type { PodTemplate } from "../state/pod-template.ts";
 import { ownValues } from "../state/pod-terms.ts";
 import type { Profile } from "../configuration/profile.ts";

@@ -1,5 +1,5 @@
-import { hasUntoleratedTaint, isTolerated } from "../../../api/index.ts";
-import type { Node, Toleration } from "../../../api/types/core.v1.ts";
+import { hasUntoleratedTaint, isTolerated } from "#api/index.ts";
+import type { Node, Toleration } from "#api/types/core.v1.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 
 /**

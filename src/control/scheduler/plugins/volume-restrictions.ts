@@ -1,4 +1,4 @@
-import type { Pod, Volume } from "../../../api/types/core.v1.ts";
+import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Plugin } from "./plugin.ts";
 
 /** Disks that only one pod of a node can use, and claims that only one pod of the cluster may use. */

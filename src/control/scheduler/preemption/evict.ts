@@ -1,7 +1,7 @@
 /** Removes a preempted pod, with the condition that says why. */
-import { resourceReferences, type Client } from "../../../api/client/index.ts";
-import { findCondition, formatTime, isReason, setCondition } from "../../../api/index.ts";
-import type { Pod, PodCondition } from "../../../api/types/core.v1.ts";
+import { resourceReferences, type Client } from "#api/client/index.ts";
+import { findCondition, formatTime, isReason, setCondition } from "#api/index.ts";
+import type { Pod, PodCondition } from "#api/types/core.v1.ts";
 
 const { pods } = resourceReferences;
 

@@ -2,8 +2,8 @@
  * DefaultPreemption's rules: which pods have to leave a node so that a more important pod fits there, and which node
  * that harms least. The caller tests whether the pod fits. Pure.
  */
-import { findCondition, selectorFromLabelSelector, selectorMatches } from "../../../api/index.ts";
-import type { PodDisruptionBudget } from "../../../api/types/policy.v1.ts";
+import { findCondition, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { hashName, tieRank } from "../decision/tie-break.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { NodeInfo } from "../state/node-info.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { defaultProfile } from "../configuration/default-profile.ts";
 import { SchedulingLoop } from "../cycle/scheduling-loop.ts";
 import { ProfileEngines } from "../engine/profile-engines.ts";

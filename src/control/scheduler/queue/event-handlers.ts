@@ -1,8 +1,8 @@
 /** Brings the cluster state and the queue up to date with the nodes and pods of the API. */
 import { groupKey } from "../gangs/pod-groups.ts";
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { InformerChange } from "../../../api/client/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { InformerChange } from "#api/client/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { SchedulerContext } from "../cycle/context.ts";
 
 type Context = Pick<SchedulerContext, "cluster" | "queue" | "loop" | "engines" | "onEvents"> & {

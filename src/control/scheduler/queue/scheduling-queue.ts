@@ -8,7 +8,7 @@
  * If no pod is active, pods in back-off are tried at once, because an idle scheduler has no reason to wait. After an
  * error the pause is always kept.
  */
-import { Heap } from "../../../lib/base/index.ts";
+import { Heap } from "#lib/base/index.ts";
 import type { ClusterEvent, ClusterEventType } from "../state/cluster-state.ts";
 import type { Plugin } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";

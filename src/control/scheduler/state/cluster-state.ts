@@ -3,9 +3,9 @@
  * placed and the API does not show there yet, and nominated pods, which wait for preempted pods to leave a node.
  * Methods that change it return the events that may make other pods schedulable. Pure.
  */
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
-import { Table } from "../../../lib/base/index.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
+import { Table } from "#lib/base/index.ts";
 import { NodeInfo } from "./node-info.ts";
 import { PodTemplates, type PodInfo } from "./pod-template.ts";
 

@@ -1,5 +1,5 @@
 /** Waits until the objects of an informer reach some state. */
-import type { Clock } from "../../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 
 export class InformerWaits {
   readonly #clock: Clock;

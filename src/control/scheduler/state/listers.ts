@@ -1,8 +1,8 @@
 /** Informers for the objects other than nodes and pods that decisions depend on. */
-import { semanticallyEqual, type KubeObject } from "../../../api/index.ts";
-import type { ReplicaSet, StatefulSet } from "../../../api/types/apps.v1.ts";
-import type { ReplicationController } from "../../../api/types/core.v1.ts";
-import { resourceReferences, type Informer, type InformerSet } from "../../../api/client/index.ts";
+import { semanticallyEqual, type KubeObject } from "#api/index.ts";
+import type { ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
+import type { ReplicationController } from "#api/types/core.v1.ts";
+import { resourceReferences, type Informer, type InformerSet } from "#api/client/index.ts";
 import type { Listers } from "../plugins/plugin.ts";
 import { WorkloadSelectors } from "./workload-selectors.ts";
 

@@ -1,5 +1,5 @@
 /** A node with the pods on it, and the sums of what these pods request. */
-import type { Node } from "../../../api/types/core.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { HostPort, PodInfo } from "./pod-template.ts";
 import { add, isExtended, parseResources, type Resources } from "./resources.ts";
 

@@ -2,10 +2,10 @@
  * Pods of one workload are mostly the same to the scheduler. They share a template, which holds what is computed from a
  * pod. Two pods with the same template fit the same nodes, apart from their volumes and claims. Pure.
  */
-import { equalJson } from "../../../lib/base/index.ts";
-import { controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels } from "../../../api/index.ts";
-import type { Container, ContainerStatus, Pod, Toleration } from "../../../api/types/core.v1.ts";
-import type { OwnerReference } from "../../../api/types/meta.v1.ts";
+import { equalJson } from "#lib/base/index.ts";
+import { controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels } from "#api/index.ts";
+import type { Container, ContainerStatus, Pod, Toleration } from "#api/types/core.v1.ts";
+import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { termsOf, type PodTerms } from "./pod-terms.ts";
 import { claimKeys, hasDisks } from "../storage/claims.ts";
 import { isExtended, podRequests, type PodRequests, type Resources } from "./resources.ts";

@@ -5,8 +5,8 @@ import {
   type Labels,
   type Requirement,
   type Selector,
-} from "../../../api/index.ts";
-import type { Pod, PodAffinityTerm, WeightedPodAffinityTerm } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Pod, PodAffinityTerm, WeightedPodAffinityTerm } from "#api/types/core.v1.ts";
 
 /** The part of a pod that terms look at. */
 export interface LabelledPod {

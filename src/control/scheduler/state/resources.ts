@@ -7,8 +7,8 @@ import {
   quantityValue,
   type Quantity,
   withHeldResources,
-} from "../../../api/index.ts";
-import type { Container, Pod, PodSpec } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 
 /** CPU in thousandths, everything else in whole units. */
 export type Resources = ReadonlyMap<string, number>;

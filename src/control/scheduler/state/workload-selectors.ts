@@ -5,9 +5,9 @@ import {
   selectorFromLabelSelector,
   selectorMatches,
   type Selector,
-} from "../../../api/index.ts";
-import type { ReplicaSet, StatefulSet } from "../../../api/types/apps.v1.ts";
-import type { ReplicationController, Service } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
+import type { ReplicationController, Service } from "#api/types/core.v1.ts";
 import type { PodTemplate } from "./pod-template.ts";
 
 export interface WorkloadLister {

@@ -1,7 +1,7 @@
 /** PersistentVolumeClaims of pods. Pure. */
-import { isControlledBy } from "../../../api/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
-import type { CSIDriver, CSINode, CSIStorageCapacity, StorageClass } from "../../../api/types/storage.v1.ts";
+import { isControlledBy } from "#api/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import type { CSIDriver, CSINode, CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
 
 export interface StorageLister {
   /** By `namespace/name`. */

@@ -9,10 +9,10 @@ import {
   type Client,
   type Informer,
   type InformerSet,
-} from "../../../api/client/index.ts";
-import type { PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
-import type { CSINode } from "../../../api/types/storage.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+} from "#api/client/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import type { CSINode } from "#api/types/storage.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { InformerWaits } from "../state/informer-waits.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";

@@ -7,9 +7,9 @@ import {
   selectorMatches,
   type NodeTest,
   type Quantity,
-} from "../../../api/index.ts";
-import type { Node, PersistentVolume, PersistentVolumeClaim } from "../../../api/types/core.v1.ts";
-import type { CSIStorageCapacity, StorageClass } from "../../../api/types/storage.v1.ts";
+} from "#api/index.ts";
+import type { Node, PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import type { CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
 import { hostnameLabel } from "../plugins/spread-constraints.ts";
 import { isBound, selectedNode, type StorageLister } from "./claims.ts";
 

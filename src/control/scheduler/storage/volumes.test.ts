@@ -1,7 +1,7 @@
 /** How volumes limit the nodes of a pod. Each case also compares the engine with the plain plan. */
 import { expect, test } from "bun:test";
-import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "../../../api/types/core.v1.ts";
-import type { CSINode, CSIStorageCapacity, StorageClass } from "../../../api/types/storage.v1.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
+import type { CSINode, CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
 import { selectedNode, type StorageLister } from "./claims.ts";
 import { noStorage, testNode, testState, testPod } from "../test-objects.ts";
 import { plan } from "../plain/plan.ts";

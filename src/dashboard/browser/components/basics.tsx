@@ -1,7 +1,7 @@
 /** The small parts of all pages. Their looks are in styles/components.css. */
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useId, useState } from "preact/hooks";
-import { parseTime } from "../../../api/index.ts";
+import { parseTime } from "#api/index.ts";
 import { roughDuration } from "../../model/format.ts";
 import type { Tone } from "../../model/summaries.ts";
 import { placeOfReference, type Reference } from "../state/discovery.ts";

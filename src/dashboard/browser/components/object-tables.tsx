@@ -1,7 +1,7 @@
 /** The tables of pods and of Events, which several pages show. */
 import { useMemo } from "preact/hooks";
-import { keyOf, type KubeObject } from "../../../api/index.ts";
-import type { Event, Pod } from "../../../api/types/core.v1.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
+import type { Event, Pod } from "#api/types/core.v1.ts";
 import { matcherOf, perObject, sortedBy } from "../../model/filter.ts";
 import { formatBytes, formatCores } from "../../model/format.ts";
 import type { ListState } from "../../model/live-list.ts";

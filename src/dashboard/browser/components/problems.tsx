@@ -1,6 +1,6 @@
 /** What is wrong, since when, and what to do. */
 import { useState } from "preact/hooks";
-import { explainProblem, type Problem, type ProblemCode } from "../../../api/problems/index.ts";
+import { explainProblem, type Problem, type ProblemCode } from "#api/problems/index.ts";
 import { placeOfReference } from "../state/discovery.ts";
 import { hrefOf, isPast } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";

@@ -7,8 +7,8 @@ import {
 } from "@codemirror/autocomplete";
 import { type Diagnostic, linter } from "@codemirror/lint";
 import { type EditorView, hoverTooltip, type Tooltip } from "@codemirror/view";
-import { groupVersion } from "../../../api/index.ts";
-import { isJsonObject } from "../../../lib/base/index.ts";
+import { groupVersion } from "#api/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import { parseManifests } from "../../model/manifests.ts";
 import type { KindName } from "../../model/resources.ts";
 import { type Cursor, cursorAt, type Fault, KindSchema, type Schemas, typeAt } from "../../model/schema.ts";

@@ -1,7 +1,7 @@
 /** New objects from YAML, by server-side apply. Objects that exist are changed, and the review shows how. */
 import { useEffect, useState } from "preact/hooks";
-import { collectionPath } from "../../../api/client/index.ts";
-import { groupVersion, isReason, type KubeObject } from "../../../api/index.ts";
+import { collectionPath } from "#api/client/index.ts";
+import { groupVersion, isReason, type KubeObject } from "#api/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import { Page } from "../components/basics.tsx";
 import { pathOfObject } from "../object/shared.tsx";

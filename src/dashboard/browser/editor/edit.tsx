@@ -1,6 +1,6 @@
 /** The YAML of an object. As with `kubectl edit`, only the fields that the user has changed are sent. */
 import { useMemo, useState } from "preact/hooks";
-import { type KubeObject, twoWayMerge } from "../../../api/index.ts";
+import { type KubeObject, twoWayMerge } from "#api/index.ts";
 import { type Patch, withoutBookkeeping } from "../../model/changes.ts";
 import { toYaml } from "../../model/manifests.ts";
 import { Button } from "../components/basics.tsx";

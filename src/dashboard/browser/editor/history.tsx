@@ -1,7 +1,7 @@
 /** The versions of an object, and what each has changed. */
 import { useMemo, useState } from "preact/hooks";
-import { collectionPath, objectPath } from "../../../api/client/index.ts";
-import type { KubeObject } from "../../../api/index.ts";
+import { collectionPath, objectPath } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { withoutBookkeeping } from "../../model/changes.ts";
 import { toYaml } from "../../model/manifests.ts";
 import type { Resource } from "../../model/resources.ts";

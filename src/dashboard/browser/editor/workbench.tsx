@@ -1,8 +1,8 @@
 /** The steps of every change in YAML: edit, dry run, review of the differences, apply. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { KubeObject } from "../../../api/index.ts";
-import { isJsonObject } from "../../../lib/base/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 import { withoutBookkeeping } from "../../model/changes.ts";
 import { parseManifests, toYaml } from "../../model/manifests.ts";
 import { Button, Failure, Notice } from "../components/basics.tsx";

@@ -1,5 +1,5 @@
 /** What can be done with an object: as buttons on its page, and as icons in its row of a list. */
-import { objectPath } from "../../../api/client/index.ts";
+import { objectPath } from "#api/client/index.ts";
 import type { TabName } from "../../model/routes.ts";
 import { Button } from "../components/basics.tsx";
 import { ask, attempt } from "../components/dialogs.tsx";

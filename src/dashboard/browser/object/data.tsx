@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { ConfigMap, Secret } from "../../../api/types/core.v1.ts";
+import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { formatBytes } from "../../model/format.ts";
 import { Button, Card } from "../components/basics.tsx";
 import { attempt } from "../components/dialogs.tsx";

@@ -1,6 +1,6 @@
 /** The connections that read the logs of containers. */
-import { ApiError } from "../../../api/index.ts";
-import { sleep } from "../../../lib/base/index.ts";
+import { ApiError } from "#api/index.ts";
+import { sleep } from "#lib/base/index.ts";
 import { type LogLine, LogReader, type LogSource } from "../../model/log-lines.ts";
 import { known } from "../../model/resources.ts";
 import { request, runSocket, withQuery } from "../state/api.ts";

@@ -1,6 +1,6 @@
 /** The page of one object of any kind. */
 import { useRef } from "preact/hooks";
-import { type ConditionLike, groupVersion, type KubeObject, labelPairs } from "../../../api/index.ts";
+import { type ConditionLike, groupVersion, type KubeObject, labelPairs } from "#api/index.ts";
 import { shownAnnotations } from "../../model/changes.ts";
 import { fieldsOf } from "../../model/fields.ts";
 import { known, type Resource } from "../../model/resources.ts";

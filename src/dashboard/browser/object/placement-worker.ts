@@ -1,9 +1,9 @@
 /** A Web Worker that answers one question: where a pod fits. It reads the cluster with the rights of the user. */
-import { createClient, type Transport } from "../../../api/client/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Status } from "../../../api/types/meta.v1.ts";
-import { explainPod, type PodExplanation, takeSnapshot } from "../../../control/scheduler/index.ts";
-import { errorMessage, type Logger, type World } from "../../../lib/base/index.ts";
+import { createClient, type Transport } from "#api/client/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Status } from "#api/types/meta.v1.ts";
+import { explainPod, type PodExplanation, takeSnapshot } from "#control/scheduler/index.ts";
+import { errorMessage, type Logger, type World } from "#lib/base/index.ts";
 import { clock } from "../state/clock.ts";
 
 export interface PlacementQuestion {

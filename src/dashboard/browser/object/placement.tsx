@@ -1,7 +1,7 @@
 /** Why a pod is pending, node by node. A worker runs the scheduler's own code, as `agent plan` does. */
 import { useState } from "preact/hooks";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { NodeExplanation, PodExplanation } from "../../../control/scheduler/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { NodeExplanation, PodExplanation } from "#control/scheduler/index.ts";
 import { Button, Card, Failure, Loading, ObjectLink, Status } from "../components/basics.tsx";
 import { token } from "../state/api.ts";
 import { useLoaded } from "../state/lists.ts";

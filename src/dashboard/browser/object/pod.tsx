@@ -1,4 +1,4 @@
-import type { Container, ContainerStatus, Pod } from "../../../api/types/core.v1.ts";
+import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { podState, type Tone, workloadOfPod } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
 import { Age, Card, chips, Facts, ObjectLink, Status } from "../components/basics.tsx";

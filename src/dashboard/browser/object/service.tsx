@@ -1,6 +1,6 @@
-import { formatSelector, labelPairs, selectorFromLabels } from "../../../api/index.ts";
-import type { Service } from "../../../api/types/core.v1.ts";
-import type { Ingress } from "../../../api/types/networking.v1.ts";
+import { formatSelector, labelPairs, selectorFromLabels } from "#api/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import { known } from "../../model/resources.ts";
 import { routesOf } from "../../model/topology.ts";
 import { Card, chips, Facts, ObjectLink } from "../components/basics.tsx";

@@ -2,9 +2,9 @@
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal as Xterm } from "@xterm/xterm";
 import { useRef, useState } from "preact/hooks";
-import type { SelfSubjectAccessReview } from "../../../api/types/authorization.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Status } from "../../../api/types/meta.v1.ts";
+import type { SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import { logSources } from "../../model/log-lines.ts";
 import { known } from "../../model/resources.ts";
 import { Button, Empty, Failure, Loading, Notice, Select } from "../components/basics.tsx";

@@ -1,5 +1,5 @@
 import type { ComponentType } from "preact";
-import type { KubeObject } from "../../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { IconName } from "../components/icon.tsx";
 import type { Selection } from "../state/lists.ts";

@@ -1,5 +1,5 @@
 /** The kinds with a view of their own. To add one, write its file and a line here. */
-import type { KubeObject } from "../../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { type TabName, tabNames } from "../../model/routes.ts";
 import { configMapView, secretView } from "./data.tsx";

@@ -1,8 +1,8 @@
 /** Scaling and roll-outs. */
-import { collectionPath } from "../../../api/client/index.ts";
-import { formatLabelSelector, type KubeList } from "../../../api/index.ts";
-import type { ControllerRevision, Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { CronJob } from "../../../api/types/batch.v1.ts";
+import { collectionPath } from "#api/client/index.ts";
+import { formatLabelSelector, type KubeList } from "#api/index.ts";
+import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { CronJob } from "#api/types/batch.v1.ts";
 import { imagePatch, manualJob, restartPatch, type Revision, revisionsOf, specPatch } from "../../model/changes.ts";
 import { known, type Resource } from "../../model/resources.ts";
 import { imagesOf, templateOf, type Workload } from "../../model/summaries.ts";

@@ -1,7 +1,7 @@
 import { useMemo } from "preact/hooks";
-import { formatLabelSelector, isControlledBy, selectorFromLabels, selectorMatches } from "../../../api/index.ts";
-import type { Deployment, ReplicaSet } from "../../../api/types/apps.v1.ts";
-import type { CronJob } from "../../../api/types/batch.v1.ts";
+import { formatLabelSelector, isControlledBy, selectorFromLabels, selectorMatches } from "#api/index.ts";
+import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
+import type { CronJob } from "#api/types/batch.v1.ts";
 import { revisionsOf } from "../../model/changes.ts";
 import { sortedBy } from "../../model/filter.ts";
 import { known } from "../../model/resources.ts";

@@ -1,7 +1,7 @@
 /** From an image to an address in one form. It makes the same objects as `agent deploy`. */
 import { useState } from "preact/hooks";
-import { manifestsOf } from "../../../api/application/index.ts";
-import { collectionPath } from "../../../api/client/index.ts";
+import { manifestsOf } from "#api/application/index.ts";
+import { collectionPath } from "#api/client/index.ts";
 import { applicationOf, nameOfImage } from "../../model/deploy-form.ts";
 import { known } from "../../model/resources.ts";
 import { formatRoute } from "../../model/routes.ts";

@@ -1,9 +1,9 @@
 /** All kinds of the server, and the list of any of them, with the columns of `kubectl get`. */
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { DiscoveredResource } from "../../../api/client/index.ts";
-import { groupVersion, keyOf, type KubeObject } from "../../../api/index.ts";
-import type { ListMeta } from "../../../api/types/meta.v1.ts";
-import { sleep } from "../../../lib/base/index.ts";
+import type { DiscoveredResource } from "#api/client/index.ts";
+import { groupVersion, keyOf, type KubeObject } from "#api/index.ts";
+import type { ListMeta } from "#api/types/meta.v1.ts";
+import { sleep } from "#lib/base/index.ts";
 import { isRefusal, type ListState, loadingList } from "../../model/live-list.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { searchText } from "../../model/summaries.ts";

@@ -1,7 +1,7 @@
 /** The lists of pods, nodes and Events. */
 import { useMemo, useState } from "preact/hooks";
-import { keyOf } from "../../../api/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
+import { keyOf } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { formatBytes, formatCores } from "../../model/format.ts";
 import { known } from "../../model/resources.ts";
 import { nodeState, podState, searchText } from "../../model/summaries.ts";

@@ -1,5 +1,5 @@
 /** The members of the store, as `agent member list` shows them. */
-import type { StoreMember } from "../../../api/problems/index.ts";
+import type { StoreMember } from "#api/problems/index.ts";
 import type { Tone } from "../../model/summaries.ts";
 import { Facts, Failure, Loading, Notice, ObjectLink, Page, Status } from "../components/basics.tsx";
 import { requestJson } from "../state/api.ts";

@@ -1,6 +1,6 @@
 /** The way of a request from outside, and which pods may reach which. */
 import { useMemo, useState } from "preact/hooks";
-import { keyOf } from "../../../api/index.ts";
+import { keyOf } from "#api/index.ts";
 import { matcherOf } from "../../model/filter.ts";
 import { type PolicyContext, type Reach, reachOf } from "../../model/reachability.ts";
 import { known } from "../../model/resources.ts";

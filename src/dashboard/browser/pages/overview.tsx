@@ -1,8 +1,8 @@
 /** The first page: what is wrong, and then how the cluster is. */
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
-import { keyOf } from "../../../api/index.ts";
-import type { ClusterState } from "../../../api/problems/index.ts";
+import { keyOf } from "#api/index.ts";
+import type { ClusterState } from "#api/problems/index.ts";
 import { known } from "../../model/resources.ts";
 import type { Place } from "../../model/routes.ts";
 import { hasEnded, nodeState, podState, type Tone, workloadSummary } from "../../model/summaries.ts";

@@ -1,7 +1,7 @@
 /** Deployments, StatefulSets, DaemonSets, CronJobs and Jobs in one list. */
 import { useMemo } from "preact/hooks";
-import { controllerOf, type KubeObject } from "../../../api/index.ts";
-import type { CronJob } from "../../../api/types/batch.v1.ts";
+import { controllerOf, type KubeObject } from "#api/index.ts";
+import type { CronJob } from "#api/types/batch.v1.ts";
 import { known, type Resource } from "../../model/resources.ts";
 import {
   imagesOf,

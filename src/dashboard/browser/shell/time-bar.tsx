@@ -1,6 +1,6 @@
 /** The slider over the history (docs/history.md). All pages show the moment that it names. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { parseTime } from "../../../api/index.ts";
+import { parseTime } from "#api/index.ts";
 import { known } from "../../model/resources.ts";
 import { Button, formatMoment, Select } from "../components/basics.tsx";
 import { clock, tick } from "../state/clock.ts";

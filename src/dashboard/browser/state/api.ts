@@ -1,7 +1,7 @@
 /** Requests to the API server. Each carries the user's token; there are no cookies. */
 import { signal } from "@preact/signals";
-import { ApiError, type KubeList, type KubeObject, tokenProtocol } from "../../../api/index.ts";
-import type { Status } from "../../../api/types/meta.v1.ts";
+import { ApiError, type KubeList, type KubeObject, tokenProtocol } from "#api/index.ts";
+import type { Status } from "#api/types/meta.v1.ts";
 import type { Patch } from "../../model/changes.ts";
 import { warningsIn } from "../../model/format.ts";
 import { followServerTime } from "./clock.ts";

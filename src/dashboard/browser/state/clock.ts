@@ -1,6 +1,6 @@
 /** The time of the cluster. Ages would be wrong on a computer whose clock is. */
 import { signal } from "@preact/signals";
-import type { Clock } from "../../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 
 let offsetMs = 0;
 

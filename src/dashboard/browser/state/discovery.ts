@@ -1,6 +1,6 @@
 /** The kinds that the server has. */
 import { signal } from "@preact/signals";
-import { type DiscoveredResource, discoverResources } from "../../../api/client/index.ts";
+import { type DiscoveredResource, discoverResources } from "#api/client/index.ts";
 import { type KindName, known, type Resource, resourceName, resourceOfKind } from "../../model/resources.ts";
 import type { ObjectPlace } from "../../model/routes.ts";
 import { request } from "./api.ts";

@@ -1,9 +1,9 @@
 /** Hooks that read from the API server, at the time that the page shows. */
 import { computed, type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { collectionPath } from "../../../api/client/index.ts";
-import type { KubeObject } from "../../../api/index.ts";
-import { type Cancel, sleep } from "../../../lib/base/index.ts";
+import { collectionPath } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import { type Cancel, sleep } from "#lib/base/index.ts";
 import {
   isRefusal,
   type ListEvent,

@@ -1,8 +1,8 @@
 /** CPU and memory from `metrics.k8s.io`, and their history from the kubelets. */
 import { useMemo, useRef } from "preact/hooks";
-import { keyOf } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { NodeMetrics, PodMetrics } from "../../../api/types/metrics.v1beta1.ts";
+import { keyOf } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import { continued, type Measurement, measurementsOf, type Point, sumOf, sumOfSeries } from "../../model/usage.ts";
 import { requestJson, requestList } from "./api.ts";
 import { pathOf, type Selection, useLoaded } from "./lists.ts";

@@ -1,6 +1,6 @@
 /** The address of the page, as signals. */
 import { computed, signal } from "@preact/signals";
-import type { KubeObject } from "../../../api/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { base, formatRoute, type ObjectPlace, parseRoute, type Place, type Route } from "../../model/routes.ts";
 import { clock, tick } from "./clock.ts";

@@ -1,6 +1,6 @@
 /** Language and colours. Both follow the system until the user chooses. */
 import { effect, signal } from "@preact/signals";
-import { errorMessage } from "../../../lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { english, type Texts } from "../../languages/en.ts";
 import { type Language, languages, preferredLanguage } from "../../languages/index.ts";
 import { SocketError } from "./api.ts";

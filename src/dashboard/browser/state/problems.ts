@@ -1,7 +1,7 @@
 /** The problems of the cluster or of one namespace, by the rules of `agent status`. */
 import { useMemo } from "preact/hooks";
-import type { KubeList } from "../../../api/index.ts";
-import { type ClusterState, findProblems, type Problem, problemSources } from "../../../api/problems/index.ts";
+import type { KubeList } from "#api/index.ts";
+import { type ClusterState, findProblems, type Problem, problemSources } from "#api/problems/index.ts";
 import { isRefusal } from "../../model/live-list.ts";
 import { requestJson, withQuery } from "./api.ts";
 import { useList, useLoaded } from "./lists.ts";

@@ -1,7 +1,7 @@
 /** Signing in and out (docs/decisions/0068-dashboard-sign-in.md). */
 import { effect, signal } from "@preact/signals";
-import { ApiError } from "../../../api/index.ts";
-import type { SelfSubjectReview } from "../../../api/types/authentication.v1.ts";
+import { ApiError } from "#api/index.ts";
+import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
 import { isTokenRefused, request, requestJson, token } from "./api.ts";
 
 export type SignOutReason = "linkRefused" | "tokenRefused" | "expired" | "unreachable";

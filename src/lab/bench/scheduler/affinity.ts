@@ -1,5 +1,5 @@
 /** Workloads with node affinity, pod affinity and pod anti-affinity. */
-import type { PodAffinityTerm, PodSpec } from "../../../api/types/core.v1.ts";
+import type { PodAffinityTerm, PodSpec } from "#api/types/core.v1.ts";
 import {
   before,
   container,

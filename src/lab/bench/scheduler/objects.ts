@@ -1,8 +1,8 @@
 /** Makes the objects of a workload from its description and an index. Pure. */
-import type { PersistentVolume, PersistentVolumeClaim, Pod } from "../../../api/types/core.v1.ts";
-import type { DeviceClass, ResourceClaimTemplate, ResourceSlice } from "../../../api/types/resource.v1.ts";
-import type { CSINode } from "../../../api/types/storage.v1.ts";
-import type { HollowNode } from "../../hollow/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
+import type { DeviceClass, ResourceClaimTemplate, ResourceSlice } from "#api/types/resource.v1.ts";
+import type { CSINode } from "#api/types/storage.v1.ts";
+import type { HollowNode } from "#lab/hollow/index.ts";
 import type { Attachable, Group, Workload } from "./workload.ts";
 
 const nodeDefaults: HollowNode = { name: "", resources: { cpu: "4", memory: "32Gi", pods: "110" } };

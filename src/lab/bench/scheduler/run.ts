@@ -1,10 +1,10 @@
 /** Runs one workload: creates nodes and initial pods, then measures the scheduling of further pods. */
-import { type Client, createInformer, resourceReferences } from "../../../api/client/index.ts";
-import { findCondition } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { nodeObject } from "../../hollow/index.ts";
+import { type Client, createInformer, resourceReferences } from "#api/client/index.ts";
+import { findCondition } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { nodeObject } from "#lab/hollow/index.ts";
 import { type ControlPlaneOptions, type ControlPlane, startControlPlane } from "../control-plane.ts";
-import { watchUsage } from "../edge/usage.ts";
+import { watchUsage } from "../usage.ts";
 import { perInterval, quantile, round } from "../figures.ts";
 import { inParallel } from "../in-parallel.ts";
 import { findViolations } from "../invariants.ts";

@@ -1,5 +1,5 @@
 /** Workloads with topology spread constraints. */
-import type { TopologySpreadConstraint } from "../../../api/types/core.v1.ts";
+import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import {
   before,
   container,

@@ -1,5 +1,5 @@
 /** Workloads with volumes. */
-import type { PersistentVolumeSpec } from "../../../api/types/core.v1.ts";
+import type { PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import {
   type Attachable,
   before,

@@ -6,8 +6,8 @@ import type {
   Pod,
   PodSpec,
   ServiceSpec,
-} from "../../../api/types/core.v1.ts";
-import type { HollowNode } from "../../hollow/index.ts";
+} from "#api/types/core.v1.ts";
+import type { HollowNode } from "#lab/hollow/index.ts";
 
 export interface Size {
   readonly nodes: number;

@@ -1,6 +1,6 @@
 /** Known good and known bad histories: a checker that sees nothing would make every simulation pass. */
 import { describe, expect, test } from "bun:test";
-import type { KeyValue, StorageEvent, TxnRequest, WatchRequest } from "../../../store/mvcc/index.ts";
+import type { KeyValue, StorageEvent, TxnRequest, WatchRequest } from "#store/mvcc/index.ts";
 import { StoreModel } from "./store-model.ts";
 import { checkLeases } from "./leases.ts";
 import { checkOperations } from "./operations.ts";

@@ -1,5 +1,5 @@
 /** Compares and prints answers. */
-import type { KeyValue, OpResponse, StorageEvent } from "../../../store/mvcc/index.ts";
+import type { KeyValue, OpResponse, StorageEvent } from "#store/mvcc/index.ts";
 
 export function isSameBytes(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && left.every((byte, i) => byte === right[i]);

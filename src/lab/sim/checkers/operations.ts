@@ -3,7 +3,7 @@
  * known and need not be searched. Each answer must be the model's answer at its revision, no two writes may have the
  * same revision, and a request that begins after an answer must not get an older state.
  */
-import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../../store/mvcc/index.ts";
+import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "#store/mvcc/index.ts";
 import { isSameEvent, isSameList, isSameResponse, show } from "./equality.ts";
 import type { StoreModel } from "./store-model.ts";
 import { demand } from "./violation.ts";

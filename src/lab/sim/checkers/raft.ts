@@ -1,7 +1,7 @@
 /** Rules of Raft that are checked with every message and every applied entry. */
-import type { CommittedEntry, PeerMessage } from "../../../store/member/index.ts";
-import { members } from "../../../store/raft/index.ts";
-import type { Configuration, MemberId } from "../../../store/raft/index.ts";
+import type { CommittedEntry, PeerMessage } from "#store/member/index.ts";
+import { members } from "#store/raft/index.ts";
+import type { Configuration, MemberId } from "#store/raft/index.ts";
 import { isSameBytes, show } from "./equality.ts";
 import { demand } from "./violation.ts";
 

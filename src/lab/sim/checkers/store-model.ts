@@ -3,8 +3,8 @@
  * that applies a revision defines its events; every other replica, and every restarted one, must apply the same events. The
  * model is written without the code of the store.
  */
-import type { KeyValue, Op, OpResponse, RangeRequest, RangeResponse, StorageEvent } from "../../../store/mvcc/index.ts";
-import type { Compare, TxnRequest, TxnResponse } from "../../../store/mvcc/index.ts";
+import type { KeyValue, Op, OpResponse, RangeRequest, RangeResponse, StorageEvent } from "#store/mvcc/index.ts";
+import type { Compare, TxnRequest, TxnResponse } from "#store/mvcc/index.ts";
 import { isSameBytes, isSameEvent, isSameList, show } from "./equality.ts";
 import { demand } from "./violation.ts";
 

@@ -3,7 +3,7 @@
  * with the requested filters, also when a watch resumes at another member. A progress notification must not be ahead of
  * the events.
  */
-import type { StorageEvent, WatchRequest } from "../../../store/mvcc/index.ts";
+import type { StorageEvent, WatchRequest } from "#store/mvcc/index.ts";
 import { isSameKeyValue, isSameList, show } from "./equality.ts";
 import type { StoreModel } from "./store-model.ts";
 import { demand } from "./violation.ts";

@@ -2,7 +2,7 @@
  * The client's end of an HTTP/1.1 connection, without I/O: one exchange at a time. After a complete exchange the
  * connection can carry the next one, unless the server says otherwise.
  */
-import { concatBytes } from "../../base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import {
   type BodyWriter,
   type ClientConnection,

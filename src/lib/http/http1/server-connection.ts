@@ -5,7 +5,7 @@
  *   idle ──head──► exchange: request and response at the same time ──both complete──► idle
  *                     └──response 101──► both directions carry another protocol until they end
  */
-import { concatBytes } from "../../base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import {
   type BodyEvents,
   HttpError,

@@ -1,7 +1,7 @@
 /** Frames in, frames and events out, as lines. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { mulberry32 } from "../../base/fake-world.ts";
+import { mulberry32 } from "#lib/base/fake-world.ts";
 import { flags, frameTypes, FrameWriter, preface, uint32At } from "./frames.ts";
 import { HpackDecoder, HpackEncoder } from "./hpack.ts";
 import type { Header } from "./hpack.ts";

@@ -2,7 +2,7 @@
  * Header blocks (RFC 9113 §4.3): a HEADERS frame, followed by CONTINUATION frames when the block is larger than a
  * frame.
  */
-import { concatBytes } from "../../base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import { flags, frameHeadBytes, frameTypes, type FrameWriter } from "./frames.ts";
 import { type Header, HpackDecoder, HpackEncoder, tableBytesDefault } from "./hpack.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { verifyNonRoot } from "./container-config.ts";
 
 const container = { name: "app" };

@@ -1,6 +1,6 @@
 /** Translates pods and containers to the configuration of the runtime. Pure. */
-import { aggregateRequests, fenceAfterMs, isSidecar, quantityValue, zeroQuantity } from "../../../api/index.ts";
-import type { Container, Pod, SeccompProfile, SecurityContext } from "../../../api/types/core.v1.ts";
+import { aggregateRequests, fenceAfterMs, isSidecar, quantityValue, zeroQuantity } from "#api/index.ts";
+import type { Container, Pod, SeccompProfile, SecurityContext } from "#api/types/core.v1.ts";
 import type {
   ContainerConfig,
   ContainerSecurity,
@@ -9,7 +9,7 @@ import type {
   ImageStatus,
   Mount,
   SandboxConfig,
-} from "../../runtime/index.ts";
+} from "#node/runtime/index.ts";
 import type { DeviceInjection } from "../devices/cdi.ts";
 import { type ClusterNames, dnsConfigOf, fqdnOf, hostnameOf } from "./dns.ts";
 import { ContainerConfigError } from "./container-config-error.ts";

@@ -1,6 +1,6 @@
 /** The volume mounts that need a feature of the runtime: images, and recursive read-only mounts. Pure. */
-import type { Container, ImageVolumeSource, Pod, VolumeMount } from "../../../api/types/core.v1.ts";
-import type { RuntimeVersion } from "../../runtime/index.ts";
+import type { Container, ImageVolumeSource, Pod, VolumeMount } from "#api/types/core.v1.ts";
+import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 

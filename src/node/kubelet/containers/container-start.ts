@@ -1,6 +1,6 @@
 /** Takes one container from nothing to running: image, configuration, create, start, postStart hook. */
-import type { Container, EphemeralContainer, Pod, Service } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import {
   type ContainerStatus,
   type ImageStatus,
@@ -8,7 +8,7 @@ import {
   type Runtime,
   RuntimeError,
   type RuntimeVersion,
-} from "../../runtime/index.ts";
+} from "#node/runtime/index.ts";
 import type { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost, Machine } from "../host.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Pod, PodSpec } from "../../../api/types/core.v1.ts";
+import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { dnsConfigOf } from "./dns.ts";
 
 const names = { clusterDns: ["10.43.0.10"], clusterDomain: "cluster.local" };

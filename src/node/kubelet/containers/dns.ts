@@ -1,6 +1,6 @@
 /** The hostname, resolv.conf and /etc/hosts of a pod. Pure. */
-import type { HostAlias, Pod } from "../../../api/types/core.v1.ts";
-import type { DnsConfig } from "../../runtime/index.ts";
+import type { HostAlias, Pod } from "#api/types/core.v1.ts";
+import type { DnsConfig } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
 export interface ClusterNames {

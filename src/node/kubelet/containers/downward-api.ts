@@ -1,6 +1,6 @@
 /** The downward API: fields and resources of a pod as text. Pure. */
-import { parseQuantity } from "../../../api/index.ts";
-import type { Container, Pod, ResourceFieldSelector } from "../../../api/types/core.v1.ts";
+import { parseQuantity } from "#api/index.ts";
+import type { Container, Pod, ResourceFieldSelector } from "#api/types/core.v1.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
 /** What the downward API knows besides the pod's own object. */

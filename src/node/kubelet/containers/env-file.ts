@@ -1,5 +1,5 @@
 /** Environment variables from a file that an init container has written to an emptyDir (`fileKeyRef`, KEP-3721). */
-import type { Container, FileKeySelector } from "../../../api/types/core.v1.ts";
+import type { Container, FileKeySelector } from "#api/types/core.v1.ts";
 import type { KubeletHost } from "../host.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 

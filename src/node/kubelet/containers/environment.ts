@@ -1,5 +1,5 @@
 /** The environment of a container. `env` overrides `envFrom`, which overrides the variables of Services. Pure. */
-import type { ConfigMap, Container, EnvVar, Pod, Secret, Service } from "../../../api/types/core.v1.ts";
+import type { ConfigMap, Container, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "./downward-api.ts";
 import { envFileKey, envFileValue } from "./env-file.ts";

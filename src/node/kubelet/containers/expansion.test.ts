@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
 import { environmentOf } from "./environment.ts";
 import { Expander } from "./expansion.ts";
 

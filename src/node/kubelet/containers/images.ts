@@ -1,7 +1,7 @@
 /** Makes the image of a container present, as its pull policy says, with back-off and events. */
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
-import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "../../runtime/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
 import { formatGoDuration } from "../duration.ts";
 import type { References } from "./environment.ts";

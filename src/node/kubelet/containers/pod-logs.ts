@@ -3,8 +3,8 @@
  * `/var/log/containers`, where the names of symbolic links tell pod, namespace and container.
  */
 import { basename, dirname } from "node:path/posix";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import type { ContainerStatus } from "../../runtime/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { ContainerStatus } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { podLogDirectory } from "./container-config.ts";
 

@@ -2,8 +2,8 @@
  * Images that were pulled with a pull secret (KEP-2535). Only pods with that secret get them from the node; all others
  * must pull, so that the registry decides. Images without a record are open: public ones, and those loaded by hand.
  */
-import { KeyedLock } from "../../../lib/base/index.ts";
-import type { ImageService } from "../../runtime/index.ts";
+import { KeyedLock } from "#lib/base/index.ts";
+import type { ImageService } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 
 export interface PrivateImagesOptions {

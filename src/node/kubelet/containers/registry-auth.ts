@@ -1,6 +1,6 @@
 /** Finds the credentials for an image in the pull secrets of a pod. Pure. */
-import type { Secret } from "../../../api/types/core.v1.ts";
-import type { RegistryAuth } from "../../runtime/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import type { RegistryAuth } from "#node/runtime/index.ts";
 import { decodeText } from "./environment.ts";
 
 interface DockerAuthEntry {

@@ -1,6 +1,6 @@
 /** What a container says about its end: the file that it wrote, or the tail of its log. */
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import type { ContainerStatus, Runtime } from "../../runtime/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { ContainerStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { findContainer } from "../pod/pod-spec.ts";
 

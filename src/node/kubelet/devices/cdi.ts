@@ -2,8 +2,8 @@
  * Container Device Interface: files of the drivers describe what a container needs to use a device (nodes, mounts,
  * variables). The name of a device is `vendor.com/class=name`.
  */
-import { parseYamlDocuments } from "../../../api/index.ts";
-import type { ContainerHook, DeviceMapping, Mount } from "../../runtime/index.ts";
+import { parseYamlDocuments } from "#api/index.ts";
+import type { ContainerHook, DeviceMapping, Mount } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 
 /** A description in a later directory replaces one of the same device in an earlier directory. */

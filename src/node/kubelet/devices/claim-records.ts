@@ -2,7 +2,7 @@
  * Which claims are prepared on this node, for which pods and by which drivers. A record is on disk before a driver is
  * asked to prepare the claim, so that no claim stays prepared after a crash of the kubelet.
  */
-import type { Logger } from "../../../lib/base/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PreparedDevice } from "./driver-api.ts";
 

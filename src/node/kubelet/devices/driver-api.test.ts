@@ -2,12 +2,12 @@
 import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import * as grpc from "@grpc/grpc-js";
-import { createSystemWorld } from "../../../lib/base/edge.ts";
-import type { ClientMethod, Init } from "../../../lib/grpc/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { ClientMethod, Init } from "#lib/grpc/index.ts";
 import { createPluginCall } from "../plugins/plugin-call.ts";
 import { getInfo } from "../plugins/registration-api.ts";
 import { driverVersions } from "./driver-api.ts";
-import { testFolder } from "../../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 const cleanups: (() => void)[] = [];
 afterEach(() => cleanups.splice(0).forEach((each) => each()));

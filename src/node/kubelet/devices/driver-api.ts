@@ -1,5 +1,5 @@
 /** The gRPC interface of DRA drivers (k8s.io/kubelet: dra/v1). */
-import { list, message, type MessageOf, nested, string, strings } from "../../../lib/grpc/index.ts";
+import { list, message, type MessageOf, nested, string, strings } from "#lib/grpc/index.ts";
 import type { PluginMethod } from "../plugins/plugin-call.ts";
 
 const Claim = message({ namespace: string(1), uid: string(2), name: string(3) });

@@ -2,8 +2,8 @@
  * DRA drivers on this node. The ResourceSlices of a driver that stays away are deleted; otherwise pods would be scheduled
  * here that cannot start.
  */
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Cancel, World } from "../../../lib/base/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../plugins/plugin-registry.ts";
 import type { PluginInfo } from "../plugins/registration-api.ts";
 import { type DriverMethods, driverVersions } from "./driver-api.ts";

@@ -2,11 +2,11 @@
  * Resource claims of this node's pods: drivers prepare a claim before its first pod starts, and unprepare it after its
  * last pod has ended.
  */
-import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import type { ResourceClaim } from "../../../api/types/resource.v1.ts";
-import { KeyedLock, type World } from "../../../lib/base/index.ts";
+import { isClaimToBeMade, isReservedFor, resourceClaimKeys, resourceClaimName } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
+import { KeyedLock, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
 import { type DeviceInjection, injectDevices, nothingInjected, readCdiSpecs } from "./cdi.ts";

@@ -1,5 +1,5 @@
 /** What pods may request of a node. Pure. */
-import { formatQuantity, quantityFromValue } from "../../../api/index.ts";
+import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import { units } from "../pod/pod-spec.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";
 

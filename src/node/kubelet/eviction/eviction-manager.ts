@@ -2,9 +2,9 @@
  * Keeps the node from running out of memory, disk space, inodes and process ids. pressure.ts decides whether it must do
  * something. It then reclaims what no pod needs, and after that evicts one pod at a time, which ranking.ts chooses.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { type Cancel, sleep, type World } from "../../../lib/base/index.ts";
-import type { NodeStats, Runtime } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { type Cancel, sleep, type World } from "#lib/base/index.ts";
+import type { NodeStats, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { MeasurePod, MeasureWhat } from "./measure-pod.ts";
 import { isRelieved, nextPressure, noPressure, type Pressure, type PressurePolicy } from "./pressure.ts";

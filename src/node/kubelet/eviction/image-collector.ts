@@ -1,7 +1,7 @@
 /** Removes images that no container needs when their disk fills up. unused-images.ts chooses them. */
-import { type Cancel, repeat, type World } from "../../../lib/base/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Runtime } from "../../runtime/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { containersOf } from "../pod/pod-spec.ts";
 import { bytesToFree, type ImagePolicy, type ImageRecords, imagesToRemove, recordImages } from "./unused-images.ts";

@@ -1,6 +1,6 @@
 /** Reads what a pod uses, from the runtime and from the directories of its volumes. */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { type ContainerUsage, type DiskSpace, type Runtime, RuntimeError } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { type ContainerUsage, type DiskSpace, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";

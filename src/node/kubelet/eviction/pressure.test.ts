@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { EvictionSignal } from "../../runtime/index.ts";
+import type { EvictionSignal } from "#node/runtime/index.ts";
 import { allocatableOf } from "./allocatable.ts";
 import { isRelieved, nextPressure, noPressure, type Pressure, type PressurePolicy } from "./pressure.ts";
 import {

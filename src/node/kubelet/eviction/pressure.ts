@@ -5,7 +5,7 @@
  *     │ for its grace period (hard thresholds: 0) ──► something is reclaimed, or a pod is evicted
  *     └ until the threshold and its minimum reclaim are available ──► condition False after the transition period
  */
-import type { EvictionSignal, NodeStats, Supply } from "../../runtime/index.ts";
+import type { EvictionSignal, NodeStats, Supply } from "#node/runtime/index.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";
 
 export type PressureCondition = "MemoryPressure" | "DiskPressure" | "PIDPressure";

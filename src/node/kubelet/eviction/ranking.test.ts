@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { Pod, PodSpec } from "../../../api/types/core.v1.ts";
-import type { EvictionSignal } from "../../runtime/index.ts";
+import type { Pod, PodSpec } from "#api/types/core.v1.ts";
+import type { EvictionSignal } from "#node/runtime/index.ts";
 import { type Candidate, evictionMessage, rankForEviction } from "./ranking.ts";
 import { exceededLimit, hasStorageLimit } from "./storage-limits.ts";
 import type { Threshold } from "./thresholds.ts";

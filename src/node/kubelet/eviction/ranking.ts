@@ -1,6 +1,6 @@
 /** Which pod is evicted from a node under pressure, and what its status says then. Pure. */
-import { formatQuantity, quantityFromValue } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { formatQuantity, quantityFromValue } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { containersOf, isStaticPod, specOf, units } from "../pod/pod-spec.ts";
 import type { Supplies } from "./pressure.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";

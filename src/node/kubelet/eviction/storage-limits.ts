@@ -1,6 +1,6 @@
 /** Limits of local storage. No file system enforces them, so a pod that exceeds one is evicted. Pure. */
-import { canonicalQuantity, formatQuantity, quantityFromValue } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { specOf, units } from "../pod/pod-spec.ts";
 import { type PodUsage, usageOf } from "./usage.ts";
 

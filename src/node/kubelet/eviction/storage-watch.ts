@@ -1,5 +1,5 @@
 /** Evicts pods that use more local storage than their limits allow. Pods without such limits are not measured. */
-import type { Cancel, World } from "../../../lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import { type EvictablePod, graceSecondsAtOnce } from "./eviction-manager.ts";
 import type { MeasurePod } from "./measure-pod.ts";
 import { isCritical } from "./ranking.ts";

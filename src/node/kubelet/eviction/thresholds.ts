@@ -1,7 +1,7 @@
 /** When a node is short of something: the thresholds of the `--eviction-…` flags. Pure. */
-import { parseQuantity, quantityValue, tryParseQuantity } from "../../../api/index.ts";
-import { parseDuration } from "../../../lib/base/index.ts";
-import type { EvictionSignal, Supply } from "../../runtime/index.ts";
+import { parseQuantity, quantityValue, tryParseQuantity } from "#api/index.ts";
+import { parseDuration } from "#lib/base/index.ts";
+import type { EvictionSignal, Supply } from "#node/runtime/index.ts";
 
 /** An amount, or a part of the capacity. */
 export type ThresholdValue =

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { ImageStatus } from "../../runtime/index.ts";
+import type { ImageStatus } from "#node/runtime/index.ts";
 import { bytesToFree, type ImageRecords, imagesToRemove, recordImages } from "./unused-images.ts";
 
 const image = (name: string, change: Partial<ImageStatus> = {}): ImageStatus => ({

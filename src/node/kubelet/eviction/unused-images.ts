@@ -1,5 +1,5 @@
 /** Which images are removed to free space. Pure. */
-import type { ImageStatus, Supply } from "../../runtime/index.ts";
+import type { ImageStatus, Supply } from "#node/runtime/index.ts";
 import { defaultDiskMax } from "./thresholds.ts";
 
 export interface ImagePolicy {

@@ -1,6 +1,6 @@
 /** What pods use of the resources that a node can run out of. Pure. */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "#node/runtime/index.ts";
 import { podRequests } from "../pod/pod-spec.ts";
 
 /** Of all instances of the container. */

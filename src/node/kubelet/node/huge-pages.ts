@@ -1,7 +1,7 @@
 /** Huge pages that the machine has set aside: as resources of the node, and as limits of containers. Pure. */
-import { formatQuantity, quantityFromValue } from "../../../api/index.ts";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import type { HugePages } from "../../runtime/index.ts";
+import { formatQuantity, quantityFromValue } from "#api/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { HugePages } from "#node/runtime/index.ts";
 import { containersOf, specOf, units } from "../pod/pod-spec.ts";
 
 const prefix = "hugepages-";

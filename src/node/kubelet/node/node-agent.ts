@@ -1,7 +1,7 @@
 /** Registers the node, writes its status and renews its lease. */
-import { isReason, semanticallyEqual } from "../../../api/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
-import type { Cancel } from "../../../lib/base/index.ts";
+import { isReason, semanticallyEqual } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { Cancel } from "#lib/base/index.ts";
 import { NodeLease, type NodeLeaseOptions } from "./node-lease.ts";
 import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";

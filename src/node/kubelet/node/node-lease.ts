@@ -1,11 +1,11 @@
 /**
  * The Lease of this node. Its renewals are the heartbeats by which the node controller knows that the node is alive.
  */
-import { formatMicroTime, isReason } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Lease } from "../../../api/types/coordination.v1.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { formatMicroTime, isReason } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Lease } from "#api/types/coordination.v1.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 
 export interface NodeLeaseOptions {
   readonly world: World;

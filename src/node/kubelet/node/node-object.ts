@@ -1,8 +1,8 @@
 /** The Node object of this machine: created once, and written again when its status differs or is too old. */
-import { isReason, semanticallyEqual } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Node } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { isReason, semanticallyEqual } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { newNode, type NodeFacts, nodeLabels, nodeStatus, significantNodeStatus } from "./node-status.ts";
 
 export interface NodeObjectOptions {

@@ -1,7 +1,7 @@
 /** The labels and the status of this machine's Node object. Pure. */
-import { formatTime, isExtendedResource } from "../../../api/index.ts";
-import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "../../../api/types/core.v1.ts";
-import type { ImageStatus, RuntimeVersion } from "../../runtime/index.ts";
+import { formatTime, isExtendedResource } from "#api/index.ts";
+import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "#api/types/core.v1.ts";
+import type { ImageStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import type { Machine } from "../host.ts";
 

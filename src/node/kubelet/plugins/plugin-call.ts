@@ -1,6 +1,6 @@
 /** Calls to the plugins of the kubelet: drivers of devices and of volumes. */
-import type { World } from "../../../lib/base/index.ts";
-import { callSocket, type ClientMethod, type Init } from "../../../lib/grpc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { callSocket, type ClientMethod, type Init } from "#lib/grpc/index.ts";
 
 export interface PluginMethod<Request, Response> extends ClientMethod<Request, Response> {
   /** Default: 10 seconds. */

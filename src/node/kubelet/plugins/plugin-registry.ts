@@ -2,7 +2,7 @@
  * The plugins on this node. A plugin puts a socket into the directory of the registry. The kubelet asks there for its
  * type and versions, lets the handler of that type take it, and answers whether it is accepted.
  */
-import { type Cancel, errorMessage, type World } from "../../../lib/base/index.ts";
+import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "./plugin-call.ts";
 import { getInfo, notifyRegistrationStatus, type PluginInfo } from "./registration-api.ts";

@@ -1,5 +1,5 @@
 /** The gRPC interface by which plugins introduce themselves (k8s.io/kubelet: pluginregistration). */
-import { bool, type ClientMethod, message, type MessageOf, string, strings } from "../../../lib/grpc/index.ts";
+import { bool, type ClientMethod, message, type MessageOf, string, strings } from "#lib/grpc/index.ts";
 
 const service = "/pluginregistration.Registration";
 

@@ -1,7 +1,7 @@
 /** Admission of pods to this node: whether there is room, and whether the node supports them. Pure. */
-import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "../../../api/index.ts";
-import type { ContainerPort, Node, Pod } from "../../../api/types/core.v1.ts";
-import type { RuntimeVersion } from "../../runtime/index.ts";
+import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "#api/index.ts";
+import type { ContainerPort, Node, Pod } from "#api/types/core.v1.ts";
+import type { RuntimeVersion } from "#node/runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import { isCritical } from "../eviction/ranking.ts";
 import type { ResizeRefusal } from "../resize/pod-resize.ts";

@@ -1,12 +1,12 @@
 /** The status of one container, from the same view as the plan. Pure. */
-import { formatTime } from "../../../api/index.ts";
+import { formatTime } from "#api/index.ts";
 import type {
   Container,
   ContainerState,
   ContainerStatus as ApiContainerStatus,
   ContainerStateTerminated,
-} from "../../../api/types/core.v1.ts";
-import type { ContainerStatus, RuntimeVersion } from "../../runtime/index.ts";
+} from "#api/types/core.v1.ts";
+import type { ContainerStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import { isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import {
   hasInitialized,

@@ -2,7 +2,7 @@
  * Stops the containers of one pod: preStop hook, SIGTERM, and SIGKILL at the deadline. The runtime's own stop sends
  * both signals; this keeps the deadlines, because a later request may bring a deadline forward.
  */
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { KubeletEvents } from "../events.ts";
 import { type HandlerDependencies, runHandler } from "../probes/handlers.ts";
 import { graceSecondsMin, type PodAction, type StopReason } from "./plan.ts";

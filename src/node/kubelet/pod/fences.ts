@@ -5,11 +5,11 @@
  * After a fence has ended, or may have, the kubelet reads the pod from the API before it extends the fence again: the
  * node controller marks the pod for deletion before it lets the pod be replaced.
  */
-import { fenceAfterMs, isReason } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { Logger } from "../../../lib/base/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Runtime, SandboxStatus } from "../../runtime/index.ts";
+import { fenceAfterMs, isReason } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { Logger } from "#lib/base/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Runtime, SandboxStatus } from "#node/runtime/index.ts";
 
 export interface FencesOptions {
   readonly log: Logger;

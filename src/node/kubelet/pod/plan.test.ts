@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Container, Pod, PodSpec } from "../../../api/types/core.v1.ts";
-import type { ContainerStatus, SandboxStatus } from "../../runtime/index.ts";
+import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
+import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { notResized } from "../resize/pod-resize.ts";
 import { isLive, planPod, type PodAction, type PodPlan, type PodView, startingKey, type VolumesState } from "./plan.ts";
 import { podStatusOf } from "./pod-status.ts";

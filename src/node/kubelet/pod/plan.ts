@@ -15,9 +15,9 @@
  *
  * The plan depends on states, not on events (level-triggered), so it may be made any number of times.
  */
-import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "../../../api/types/core.v1.ts";
-import { parseTime } from "../../../api/index.ts";
-import type { ContainerStatus, SandboxStatus } from "../../runtime/index.ts";
+import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
+import { parseTime } from "#api/index.ts";
+import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import type { ResizeView } from "../resize/pod-resize.ts";
 import { roundOf } from "./rounds.ts";
 import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";

@@ -7,8 +7,8 @@ import {
   type Quantity,
   quantityMilliValue,
   quantityValue,
-} from "../../../api/index.ts";
-import type { Container, Pod, PodSpec, Volume } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Container, Pod, PodSpec, Volume } from "#api/types/core.v1.ts";
 
 export type ContainerRole = "init" | "sidecar" | "app" | "ephemeral";
 

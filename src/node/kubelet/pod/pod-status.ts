@@ -1,11 +1,6 @@
 /** PodStatus, from the same view as the plan. Pure. */
-import { formatAmounts, formatTime, hasPodLevelResources, hasResourceClaims, podAmounts } from "../../../api/index.ts";
-import type {
-  ContainerStatus as ApiContainerStatus,
-  Pod,
-  PodCondition,
-  PodStatus,
-} from "../../../api/types/core.v1.ts";
+import { formatAmounts, formatTime, hasPodLevelResources, hasResourceClaims, podAmounts } from "#api/index.ts";
+import type { ContainerStatus as ApiContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 import { type ContainerStatusInput, containerStatusOf, unknownEnd } from "./container-status.ts";
 import { hasInitialized, isLive, type PodView } from "./plan.ts";
 import { type ContainerRole, containersOf, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";

@@ -1,7 +1,7 @@
 /** The volumes and devices of one pod: set up, renewed when a source changes, and tried again after a failure. */
-import { hasResourceClaims } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { errorMessage, type World, within } from "../../../lib/base/index.ts";
+import { hasResourceClaims } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { errorMessage, type World, within } from "#lib/base/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import { DevicesError, type PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";

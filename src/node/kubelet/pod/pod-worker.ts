@@ -3,10 +3,10 @@
  * a change of any kind causes another pass. Actions run concurrently, each under a key; the plan knows the keys and
  * starts nothing twice.
  */
-import { parseTime } from "../../../api/index.ts";
-import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import type { DnsConfig, Runtime, RuntimeVersion } from "../../runtime/index.ts";
+import { parseTime } from "#api/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { DnsConfig, Runtime, RuntimeVersion } from "#node/runtime/index.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { PodLogs } from "../containers/pod-logs.ts";
 import type { ContainerStarter } from "../containers/container-start.ts";

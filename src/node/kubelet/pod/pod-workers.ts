@@ -2,9 +2,9 @@
  * The workers of this node's pods, one each: accepts pods, removes deleted ones from the API, and clears up after
  * unknown ones.
  */
-import { isReason } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { Node, Pod, PodStatus } from "../../../api/types/core.v1.ts";
+import { isReason } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Node, Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { ImageManager } from "../containers/images.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";

@@ -1,5 +1,5 @@
 /** The containers of one pod that the kubelet stops in order to start them again. */
-import type { ContainerStatus } from "../../runtime/index.ts";
+import type { ContainerStatus } from "#node/runtime/index.ts";
 import type { StopRequest } from "./container-stops.ts";
 import { instancesOf, type PodView, type StopReason } from "./plan.ts";
 import { findContainer, shouldRestart } from "./pod-spec.ts";

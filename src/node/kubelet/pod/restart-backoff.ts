@@ -2,7 +2,7 @@
  * How long a container that ended waits before it is started again (CrashLoopBackOff): 10 s after the first restart,
  * then twice as long each time, 5 minutes at most. Failed image pulls wait as long. Pure: time is an argument.
  */
-import { isFromFuture } from "../../../lib/base/index.ts";
+import { isFromFuture } from "#lib/base/index.ts";
 
 export interface Backoff {
   readonly delayMs: number;

@@ -5,8 +5,8 @@
  * Each such run of the pod is a round. Containers carry the number of their round, so the runtime's records alone say
  * where a pod is, also to a kubelet that has started again.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { ContainerStatus } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { ContainerStatus } from "#node/runtime/index.ts";
 import { containersOf, findContainer, restartActionOf } from "./pod-spec.ts";
 
 export const roundAnnotation = "kubun.dev/round";

@@ -2,7 +2,7 @@
  * The sandboxes and containers of the runtime, by pod. The cache is listed anew after a change, and all pod workers
  * share the list, so a burst of changes costs one listing.
  */
-import type { ContainerStatus, Runtime, SandboxStatus } from "../../runtime/index.ts";
+import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
 
 /** A pod as the runtime knows it. */
 export interface RuntimePod {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
-import { createClient } from "../../../api/client/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createClient } from "#api/client/index.ts";
 import { createStatusWriter } from "./status-writer.ts";
 
 /** A server with one pod. It answers with these status codes in turn, then with success. */

@@ -2,10 +2,10 @@
  * Writes pod statuses: one write per pod at a time, always the newest status. After a conflict the pod is read again.
  * A status that only says that the pod is being created waits a moment for the next one.
  */
-import { isReason, semanticallyEqual } from "../../../api/index.ts";
-import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
+import { isReason, semanticallyEqual } from "#api/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
 import { transientConditions } from "./pod-status.ts";
 
 export interface StatusWriter {

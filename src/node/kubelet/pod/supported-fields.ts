@@ -1,6 +1,6 @@
 /** Fields of a pod that this node cannot honour: the pod is refused, or runs with a warning. Pure. */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { RuntimeVersion } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 

@@ -1,5 +1,5 @@
 /** The handlers that probes and lifecycle hooks share: exec, httpGet, tcpSocket, grpc and sleep. */
-import { kubernetesRelease } from "../../../api/index.ts";
+import { kubernetesRelease } from "#api/index.ts";
 import type {
   Container,
   ExecAction,
@@ -8,9 +8,9 @@ import type {
   HTTPHeader,
   SleepAction,
   TCPSocketAction,
-} from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
-import type { Runtime } from "../../runtime/index.ts";
+} from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import type { HttpProbeRequest, KubeletHost } from "../host.ts";
 
 export interface Handler {

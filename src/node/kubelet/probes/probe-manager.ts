@@ -1,6 +1,6 @@
 /** Runs the probes of running containers. Each probe has one timer; nothing polls. */
-import type { Container, Probe } from "../../../api/types/core.v1.ts";
-import type { Cancel } from "../../../lib/base/index.ts";
+import type { Container, Probe } from "#api/types/core.v1.ts";
+import type { Cancel } from "#lib/base/index.ts";
 import type { ProbeResult } from "../pod/plan.ts";
 import type { ProbeRun } from "../stats/probe-metrics.ts";
 import { type HandlerDependencies, runHandler } from "./handlers.ts";

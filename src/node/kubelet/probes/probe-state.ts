@@ -1,5 +1,5 @@
 /** One probe of one container instance: the result that follows from its outcomes and thresholds. Pure. */
-import type { Probe } from "../../../api/types/core.v1.ts";
+import type { Probe } from "#api/types/core.v1.ts";
 
 export type ProbeKind = "startup" | "liveness" | "readiness";
 

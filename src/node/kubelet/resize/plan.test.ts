@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Pod } from "../../../api/types/core.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { planResize } from "./plan.ts";
 import { containerCgroupOf, containerSizeOf, podCgroupOf } from "./sizes.ts";
 

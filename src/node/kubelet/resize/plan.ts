@@ -4,9 +4,9 @@
  * The limits of the pod rise first and fall last, so that they never hold a container below its own limit. Control
  * groups v1 refuse any other order.
  */
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { Container, Pod } from "../../../api/types/core.v1.ts";
-import type { CgroupResources, SandboxUsage } from "../../runtime/index.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { Container, Pod } from "#api/types/core.v1.ts";
+import type { CgroupResources, SandboxUsage } from "#node/runtime/index.ts";
 import { amountsOf, containerCgroupOf, type ContainerSize, containerSizeOf, podCgroupOf } from "./sizes.ts";
 
 export interface RunningContainer {

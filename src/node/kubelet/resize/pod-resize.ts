@@ -4,16 +4,16 @@
  * Sandboxes and containers carry their first size in an annotation. Only a pod that is resized gets a file, which
  * has the changes since then. A kubelet that starts again reads both.
  */
-import { semanticallyEqual } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import {
   type CgroupResources,
   type ContainerStatus,
   type Runtime,
   RuntimeError,
   type SandboxStatus,
-} from "../../runtime/index.ts";
+} from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { findContainer, qosClassOf } from "../pod/pod-spec.ts";

@@ -4,9 +4,9 @@
  * A pod has three sets of sizes (KEP-1287): its spec says what is wanted, the kubelet allocates that if the node has
  * room, and the control groups have what is in force.
  */
-import { hasPodLevelResources, podAmounts } from "../../../api/index.ts";
-import type { Container, Pod, ResourceRequirements } from "../../../api/types/core.v1.ts";
-import type { CgroupResources } from "../../runtime/index.ts";
+import { hasPodLevelResources, podAmounts } from "#api/index.ts";
+import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
+import type { CgroupResources } from "#node/runtime/index.ts";
 import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
 
 export interface PodSizes {

@@ -1,8 +1,8 @@
 /**
  * Finds the pod and the container instance of a request to the kubelet. Errors are worded as upstream words them. Pure.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { ContainerStatus } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { ContainerStatus } from "#node/runtime/index.ts";
 import { instancesOf, reportedStatus } from "../pod/plan.ts";
 import { findContainer, specOf } from "../pod/pod-spec.ts";
 import { RequestError } from "./request-error.ts";

@@ -1,6 +1,6 @@
 /** Container logs as a byte stream, with the options of `kubectl logs`. */
-import { parseTime } from "../../../api/index.ts";
-import type { LogRecord, Runtime } from "../../runtime/index.ts";
+import { parseTime } from "#api/index.ts";
+import type { LogRecord, Runtime } from "#node/runtime/index.ts";
 
 export interface LogQuery {
   readonly follow: boolean;

@@ -2,8 +2,8 @@
  * The gRPC service `v1alpha1.Pods` (KEP-4188): programs of the node read its pods with the status that the kubelet has,
  * also while no API server answers.
  */
-import { encodeMessage, kinds, semanticallyEqual, typeOf } from "../../../api/index.ts";
-import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
+import { encodeMessage, kinds, semanticallyEqual, typeOf } from "#api/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import {
   bytes,
   byteArrays,
@@ -16,7 +16,7 @@ import {
   stream,
   string,
   unary,
-} from "../../../lib/grpc/index.ts";
+} from "#lib/grpc/index.ts";
 import { mergeConditions } from "../pod/status-writer.ts";
 
 const Empty = message({});

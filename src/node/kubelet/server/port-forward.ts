@@ -1,8 +1,8 @@
 /** Port forwarding. Each connection into the pod is a pair of SPDY streams: one for data, one for errors. */
-import { createWebSocket, type WebSocketConnection, type World } from "../../../lib/base/index.ts";
-import type { ByteStream } from "../../runtime/index.ts";
+import { createWebSocket, type WebSocketConnection, type World } from "#lib/base/index.ts";
+import type { ByteStream } from "#node/runtime/index.ts";
 import type { SessionOptions, Transport } from "./session.ts";
-import { SpdyConnection, type SpdyStream } from "../../../lib/spdy/index.ts";
+import { SpdyConnection, type SpdyStream } from "#lib/spdy/index.ts";
 import { portChannelProtocols, portChannelsMax, servePortChannels } from "./port-forward-channels.ts";
 import { inBase64 } from "./websocket-client.ts";
 

@@ -1,6 +1,6 @@
 /** The sessions of exec and attach: reads the options of the request, and joins its client with the process. */
-import { createWebSocket, type World } from "../../../lib/base/index.ts";
-import { type Runtime, RuntimeError } from "../../runtime/index.ts";
+import { createWebSocket, type World } from "#lib/base/index.ts";
+import { type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import { RequestError } from "./request-error.ts";
 import {
   internalErrorStatus,

@@ -2,8 +2,8 @@
  * exec and attach: joins a process with a client, over any transport. Bytes are read from one side only after the other
  * side has taken the previous ones.
  */
-import type { World } from "../../../lib/base/index.ts";
-import type { ProcessSession } from "../../runtime/index.ts";
+import type { World } from "#lib/base/index.ts";
+import type { ProcessSession } from "#node/runtime/index.ts";
 
 /** The client of a session, after the handshake. */
 export interface RemoteCommandClient {

@@ -1,13 +1,13 @@
 /**
  * The paths of the kubelet server on port 10250, routed by Hono. Each route names the subresources of `nodes` that give
- * access to it, so no spelling of a path can be authorized as another one. Sockets and TLS are in edge/https-server.ts.
+ * access to it, so no spelling of a path can be authorized as another one. Sockets and TLS are in https-server.ts.
  */
 import { type Context, Hono, type MiddlewareHandler } from "hono";
-import type { Client } from "../../../api/client/index.ts";
-import type { LocalKind } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { prometheusType, type World } from "../../../lib/base/index.ts";
-import type { Runtime } from "../../runtime/index.ts";
+import type { Client } from "#api/client/index.ts";
+import type { LocalKind } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { prometheusType, type World } from "#lib/base/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
 import type { Reports } from "../stats/reports.ts";

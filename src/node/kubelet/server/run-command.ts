@@ -1,5 +1,5 @@
 /** `POST /run/…?cmd=`: a command without input, whose output is the response. */
-import type { Runtime } from "../../runtime/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import { readText } from "../probes/handlers.ts";
 import { RequestError } from "./request-error.ts";
 

@@ -1,5 +1,5 @@
 /** `/runningpods/`: the pods that the runtime runs, whatever the API says. */
-import type { Runtime } from "../../runtime/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 
 export async function runningPods(runtime: Runtime): Promise<object> {
   const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);

@@ -1,8 +1,8 @@
 /** The client of exec or attach over SPDY: kubectl before 1.29, and newer ones as a fall-back. */
-import type { World } from "../../../lib/base/index.ts";
-import type { ByteStream } from "../../runtime/index.ts";
+import type { World } from "#lib/base/index.ts";
+import type { ByteStream } from "#node/runtime/index.ts";
 import type { RemoteCommandClient, RemoteCommandInput, RemoteCommandStreams } from "./remote-command.ts";
-import { SpdyConnection, type SpdyStream } from "../../../lib/spdy/index.ts";
+import { SpdyConnection, type SpdyStream } from "#lib/spdy/index.ts";
 import { parseSize } from "./websocket-client.ts";
 
 export const spdyCommandProtocols = ["v4.channel.k8s.io"] as const;

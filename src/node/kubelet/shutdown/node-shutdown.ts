@@ -1,11 +1,11 @@
 /** Graceful node shutdown: holds the machine up while its pods end, and tells the API why they did. */
-import { within, type World } from "../../../lib/base/index.ts";
+import { within, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
 import { shutdownFailure, shutdownGroups, type ShutdownPeriod, totalMs } from "./plan.ts";
 
-/** What announces and delays the shutdown of the machine. `edge/logind.ts` is the real one. */
+/** What announces and delays the shutdown of the machine. `logind.ts` is the real one. */
 export interface ShutdownSource {
   /**
    * From now on a shutdown waits for `release`. `onChange(false)`: it was called off. Resolves with the longest time that

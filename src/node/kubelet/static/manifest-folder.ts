@@ -1,7 +1,7 @@
 /** Reads the folder of manifests whenever it changes. */
-import { keyOf } from "../../../api/index.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { type Cancel, repeat, type World } from "../../../lib/base/index.ts";
+import { keyOf } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { staticPodOf } from "./manifest.ts";

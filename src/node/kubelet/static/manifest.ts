@@ -10,8 +10,8 @@ import {
   mirrorAnnotation,
   validateForCreate,
   yamlMediaType,
-} from "../../../api/index.ts";
-import type { Node, Pod } from "../../../api/types/core.v1.ts";
+} from "#api/index.ts";
+import type { Node, Pod } from "#api/types/core.v1.ts";
 import { sourceAnnotation, specOf } from "../pod/pod-spec.ts";
 import { referencesOf } from "../volumes/configmaps-and-secrets.ts";
 

@@ -2,10 +2,10 @@
  * Mirror pods show static pods in the API. They are only a view: one that is deleted or differs is created again, and one
  * without a static pod is deleted.
  */
-import { isMirrorPod, isReason, keyOf, mirrorAnnotation } from "../../../api/index.ts";
-import { type Client, type Informer, resourceReferences } from "../../../api/client/index.ts";
-import type { Node, Pod, PodStatus } from "../../../api/types/core.v1.ts";
-import type { Cancel, World } from "../../../lib/base/index.ts";
+import { isMirrorPod, isReason, keyOf, mirrorAnnotation } from "#api/index.ts";
+import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { Node, Pod, PodStatus } from "#api/types/core.v1.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
 import { isTerminalPhase } from "../pod/pod-spec.ts";
 import type { StatusWriter } from "../pod/status-writer.ts";
 import { mirrorPodOf } from "./manifest.ts";

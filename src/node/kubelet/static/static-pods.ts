@@ -2,8 +2,8 @@
  * Static pods: the kubelet runs them from files, with or without an API server. Their status is kept in memory, and
  * copied to their mirror pods.
  */
-import { formatTime, keyOf, semanticallyEqual } from "../../../api/index.ts";
-import type { Pod, PodStatus } from "../../../api/types/core.v1.ts";
+import { formatTime, keyOf, semanticallyEqual } from "#api/index.ts";
+import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { graceSecondsOf, sourceAnnotation } from "../pod/pod-spec.ts";
 import type { PodWorkers } from "../pod/pod-workers.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";

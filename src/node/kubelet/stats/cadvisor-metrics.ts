@@ -2,10 +2,10 @@
  * `/metrics/cadvisor`: the series that dashboards and alerts for Kubernetes read, under the names and labels that
  * cAdvisor gives them. Pure.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { CgroupResources, DiskUsage, NetworkUsage, ResourceUsage } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { CgroupResources, DiskUsage, NetworkUsage, ResourceUsage } from "#node/runtime/index.ts";
 import { findContainer } from "../pod/pod-spec.ts";
-import { type Family, formatFamily, formatLabels, joinLabels, type Value } from "../../../lib/base/index.ts";
+import { type Family, formatFamily, formatLabels, joinLabels, type Value } from "#lib/base/index.ts";
 import { containerCgroupOf, containerSizeOf } from "../resize/sizes.ts";
 import type { ContainerSample, NodeSample } from "./sampler.ts";
 

@@ -1,6 +1,6 @@
 /** What the whole machine uses, from the texts of `/proc`. Pure. */
-import { parseBootTimeMs, parseProcessUsage, type ProcessUsage } from "../../../lib/base/index.ts";
-import { type NetworkUsage, parseNetDev } from "../../runtime/index.ts";
+import { parseBootTimeMs, parseProcessUsage, type ProcessUsage } from "#lib/base/index.ts";
+import { type NetworkUsage, parseNetDev } from "#node/runtime/index.ts";
 
 export interface MachineUsage {
   readonly atMs: number;

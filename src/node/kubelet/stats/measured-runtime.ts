@@ -1,5 +1,5 @@
 /** Counts and times the calls of a runtime, under the names that upstream gives them. */
-import type { Runtime } from "../../runtime/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
 import {
   type Clock,
   type Family,
@@ -8,7 +8,7 @@ import {
   formatLabels,
   Histogram,
   type Value,
-} from "../../../lib/base/index.ts";
+} from "#lib/base/index.ts";
 
 const operations = {
   runSandbox: "run_podsandbox",

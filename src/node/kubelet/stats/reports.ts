@@ -1,6 +1,6 @@
 /** What the kubelet tells about its node, its pods and itself: metrics and the Summary API. */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import { repeat } from "../../../lib/base/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { repeat } from "#lib/base/index.ts";
 import { formatCadvisorMetrics } from "./cadvisor-metrics.ts";
 import { formatKubeletMetrics } from "./kubelet-metrics.ts";
 import type { MeasuredRuntime } from "./measured-runtime.ts";

@@ -2,9 +2,9 @@
  * What the node, its pods and their containers use at one time. Requests that come close together share one sample, so
  * many scrapers cost no more than one.
  */
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
-import type { ContainerStatus, ContainerUsage, NetworkUsage, Runtime, SandboxStatus } from "../../runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import type { ContainerStatus, ContainerUsage, NetworkUsage, Runtime, SandboxStatus } from "#node/runtime/index.ts";
 import type { KubeletHost, Machine } from "../host.ts";
 import type { FileSystemUsage, MachineUsage } from "./machine-usage.ts";
 

@@ -1,6 +1,6 @@
 /** `/stats/summary`: the Summary API (stats/v1alpha1). Pure. */
-import { formatTime } from "../../../api/index.ts";
-import type { NetworkUsage } from "../../runtime/index.ts";
+import { formatTime } from "#api/index.ts";
+import type { NetworkUsage } from "#node/runtime/index.ts";
 import type { MachineUsage } from "./machine-usage.ts";
 import { sum } from "./resource-metrics.ts";
 import type { ContainerSample, NodeSample, PodSample } from "./sampler.ts";

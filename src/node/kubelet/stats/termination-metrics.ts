@@ -1,6 +1,6 @@
 /** How many containers have ended, by exit code and reason. Pure. */
-import type { PodStatus } from "../../../api/types/core.v1.ts";
-import { formatFamily, formatLabels } from "../../../lib/base/index.ts";
+import type { PodStatus } from "#api/types/core.v1.ts";
+import { formatFamily, formatLabels } from "#lib/base/index.ts";
 
 const types = {
   initContainerStatuses: "init_container",

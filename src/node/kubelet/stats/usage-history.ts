@@ -1,5 +1,5 @@
 /** What the node and its pods have used in the last hours, minute by minute, for `agent top --since`. Pure. */
-import { keyOf } from "../../../api/index.ts";
+import { keyOf } from "#api/index.ts";
 import { sum } from "./resource-metrics.ts";
 import type { NodeSample } from "./sampler.ts";
 

@@ -4,10 +4,10 @@
  *   NodeResizePending ──► NodeResizeInProgress ──► new capacity
  *                                  └──► NodeResizeInfeasible, until the user changes the request
  */
-import { formatTime, semanticallyEqual, setCondition, storageBytes } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolumeClaim, PersistentVolumeClaimStatus } from "../../../api/types/core.v1.ts";
-import { errorMessage, type World } from "../../../lib/base/index.ts";
+import { formatTime, semanticallyEqual, setCondition, storageBytes } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolumeClaim, PersistentVolumeClaimStatus } from "#api/types/core.v1.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { InfeasibleError, type ReadyVolume } from "./volume-plugin.ts";
 
 const { persistentVolumeClaims, persistentVolumes } = resourceReferences;

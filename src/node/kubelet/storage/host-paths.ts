@@ -1,5 +1,5 @@
 /** PersistentVolumes of the types `hostPath` and `local`: directories and devices that an administrator has prepared. */
-import { KeyedLock } from "../../../lib/base/index.ts";
+import { KeyedLock } from "#lib/base/index.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 

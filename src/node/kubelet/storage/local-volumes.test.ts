@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { KubeletEvents } from "../events.ts";
 import { createMemoryHost } from "../memory-host.ts";
 import { LocalVolumes } from "./local-volumes.ts";

@@ -2,9 +2,9 @@
  * The volumes of the built-in class, and their snapshots: directories that are named by their handles. An empty volume is
  * created when its first pod starts. Controllers ask for copies and deletions through the kubelet's port.
  */
-import { type LocalCopy, type LocalKind, localVolumeDriver, storageBytes } from "../../../api/index.ts";
-import type { PersistentVolume } from "../../../api/types/core.v1.ts";
-import { Semaphore, within, type World } from "../../../lib/base/index.ts";
+import { type LocalCopy, type LocalKind, localVolumeDriver, storageBytes } from "#api/index.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
+import { Semaphore, within, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import type { LocalCopyPaths } from "./storage-host.ts";

@@ -1,5 +1,5 @@
 /** From the `mountOptions` of a volume to the arguments of mount(2), as mount(8) does it. Pure. */
-import { MS } from "../../../lib/linux/index.ts";
+import { MS } from "#lib/linux/index.ts";
 
 /** Options that are flags of mount(2): the bit, and whether the option sets or clears it. */
 const flagOptions: ReadonlyMap<string, readonly [number, boolean]> = new Map(

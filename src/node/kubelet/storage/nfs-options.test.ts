@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { MS } from "../../../lib/linux/index.ts";
+import { MS } from "#lib/linux/index.ts";
 import { planNfsMount } from "./nfs-options.ts";
 
 const plan = (...options: string[]) => planNfsMount(options, "192.0.2.9");

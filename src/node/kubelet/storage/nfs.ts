@@ -1,5 +1,5 @@
 /** NFS volumes, inline and persistent. */
-import type { NFSVolumeSource } from "../../../api/types/core.v1.ts";
+import type { NFSVolumeSource } from "#api/types/core.v1.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 

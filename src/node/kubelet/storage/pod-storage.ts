@@ -1,8 +1,8 @@
 /** The volumes of pods that plugins provide: those of claims, and inline CSI and NFS volumes. */
-import { isBoundTo, isReason, storageBytes } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "../../../api/types/core.v1.ts";
-import { errorMessage, within, type World } from "../../../lib/base/index.ts";
+import { isBoundTo, isReason, storageBytes } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
+import { errorMessage, within, type World } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { claimNameOf, specOf } from "../pod/pod-spec.ts";

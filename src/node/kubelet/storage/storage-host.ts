@@ -1,5 +1,5 @@
 /**
- * What volumes need of the machine. These calls can hang for as long as a server or disk does, so `edge/storage` makes
+ * What volumes need of the machine. These calls can hang for as long as a server or disk does, so `linux/storage` makes
  * them in processes of their own.
  */
 import type { FileSystemUsage } from "../stats/machine-usage.ts";

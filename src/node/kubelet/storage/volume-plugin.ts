@@ -1,5 +1,5 @@
 /** What the kubelet needs of each type of volume whose data is not its own. The list is in `create-storage.ts`. */
-import type { PersistentVolume, Pod, Volume } from "../../../api/types/core.v1.ts";
+import type { PersistentVolume, Pod, Volume } from "#api/types/core.v1.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 
 export interface VolumePlugin {

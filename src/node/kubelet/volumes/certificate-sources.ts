@@ -2,12 +2,12 @@
  * What `podCertificate` and `clusterTrustBundle` projections show. The node watches the two kinds only while it has a
  * pod with such a projection. Private keys are made here and never reach the API.
  */
-import { type Client, createInformer, resourceReferences, type RunningInformer } from "../../../api/client/index.ts";
-import { canonicalJson, keyOf, outcomeOf, parseTime } from "../../../api/index.ts";
-import type { ClusterTrustBundle, PodCertificateRequest } from "../../../api/types/certificates.v1.ts";
-import type { Pod, PodCertificateProjection } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
-import { createKeyRequest } from "../../../lib/pki/index.ts";
+import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
+import { canonicalJson, keyOf, outcomeOf, parseTime } from "#api/index.ts";
+import type { ClusterTrustBundle, PodCertificateRequest } from "#api/types/certificates.v1.ts";
+import type { Pod, PodCertificateProjection } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { createKeyRequest } from "#lib/pki/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { specOf } from "../pod/pod-spec.ts";
 

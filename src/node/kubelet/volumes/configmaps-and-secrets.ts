@@ -1,8 +1,8 @@
 /** The ConfigMaps, Secrets and claims that pods of this node refer to: which ones, and a cache of exactly these. */
-import type { KubeObject } from "../../../api/index.ts";
-import type { ConfigMap, PersistentVolumeClaim, Pod, Secret } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
-import { type Client, createInformer, resourceReferences, type RunningInformer } from "../../../api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { ConfigMap, PersistentVolumeClaim, Pod, Secret } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
 import type { References } from "../containers/environment.ts";
 import { claimNameOf, containersOf, specOf } from "../pod/pod-spec.ts";
 

@@ -1,8 +1,8 @@
 /** The volume mounts of a container: paths on the host, with subPath resolved. */
 import { join, resolve } from "node:path/posix";
-import type { Container, Pod, Volume, VolumeMount } from "../../../api/types/core.v1.ts";
-import { errorMessage } from "../../../lib/base/index.ts";
-import type { ImageMount, Mount, RuntimeVersion } from "../../runtime/index.ts";
+import type { Container, Pod, Volume, VolumeMount } from "#api/types/core.v1.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import type { ImageMount, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import { ContainerConfigError } from "../containers/container-config-error.ts";
 import { type ImageVolumeMount, isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";

@@ -1,9 +1,9 @@
 /** Service account tokens for the projected volumes of pods, renewed before they expire. */
-import { parseTime } from "../../../api/index.ts";
-import { type Client, resourceReferences } from "../../../api/client/index.ts";
-import type { TokenRequest, TokenRequestStatus } from "../../../api/types/authentication.v1.ts";
-import type { Pod } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
+import { parseTime } from "#api/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { TokenRequest, TokenRequestStatus } from "#api/types/authentication.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { tokenKey } from "./volume-content.ts";
 import { VolumeError } from "./volume-error.ts";

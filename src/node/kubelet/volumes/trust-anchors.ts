@@ -1,7 +1,7 @@
 /** The content of a `clusterTrustBundle` projection. Pure. */
-import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } from "../../../api/index.ts";
-import type { ClusterTrustBundle } from "../../../api/types/certificates.v1.ts";
-import type { ClusterTrustBundleProjection } from "../../../api/types/core.v1.ts";
+import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
+import type { ClusterTrustBundleProjection } from "#api/types/core.v1.ts";
 
 /** PEM with each anchor once. Throws if no bundle matches and the projection is not optional. */
 export function trustAnchors(projection: ClusterTrustBundleProjection, all: Iterable<ClusterTrustBundle>): string {

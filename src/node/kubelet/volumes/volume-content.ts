@@ -7,7 +7,7 @@ import type {
   Secret,
   ServiceAccountTokenProjection,
   Volume,
-} from "../../../api/types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "../containers/downward-api.ts";
 import { decodeBase64, type References } from "../containers/environment.ts";
 import type { VolumeFile, VolumeOwner } from "../host.ts";

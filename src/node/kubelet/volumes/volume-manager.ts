@@ -1,9 +1,9 @@
 /** The volumes of this node's pods: set up before containers start, kept current, removed with the pod. */
 import { basename, dirname } from "node:path/posix";
-import type { Client } from "../../../api/client/index.ts";
-import type { Container, EmptyDirVolumeSource, Pod, Volume } from "../../../api/types/core.v1.ts";
-import type { World } from "../../../lib/base/index.ts";
-import type { DeviceMapping, Mount, RuntimeVersion } from "../../runtime/index.ts";
+import type { Client } from "#api/client/index.ts";
+import type { Container, EmptyDirVolumeSource, Pod, Volume } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";

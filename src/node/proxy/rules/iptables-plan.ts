@@ -2,8 +2,8 @@
  * Service rules of one IP family as text for iptables-restore or ip6tables-restore. Pure. One chain for each frontend and audience, dispatched to from
  * KUBUN-SERVICES and KUBUN-NODEPORTS; one restore replaces all of our chains of both tables at once.
  */
-import { type Cidr, formatCidr, hostCidr, type IpFamily, joinHostPort } from "../../../lib/base/index.ts";
-import { fnv1a32 } from "../../../api/index.ts";
+import { type Cidr, formatCidr, hostCidr, type IpFamily, joinHostPort } from "#lib/base/index.ts";
+import { fnv1a32 } from "#api/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend, type Target } from "../plan.ts";
 
 export interface IptablesLayout {

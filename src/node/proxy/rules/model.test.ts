@@ -4,9 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Service } from "../../../api/types/core.v1.ts";
-import type { EndpointSlice } from "../../../api/types/discovery.v1.ts";
-import { notReady, ready, service, slice, terminating, testNode } from "../../../../test/netns/objects.ts";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { notReady, ready, service, slice, terminating, testNode } from "#test/netns/objects.ts";
 import { commitChange, elementId, emptyState, planChange, planReplacement } from "./nft-diff.ts";
 import { chainName, type SetElement } from "./nft-layout.ts";
 import { planService } from "../plan.ts";

@@ -1,6 +1,6 @@
 /** From changed frontends to changed set elements and chains of the nf_tables layout. Pure. */
-import type { IpFamily } from "../../../lib/base/index.ts";
-import type { Element } from "../../../lib/netlink/index.ts";
+import type { IpFamily } from "#lib/base/index.ts";
+import type { Element } from "#lib/netlink/index.ts";
 import {
   chainName,
   chainsOf,

@@ -25,8 +25,8 @@ import {
   ipBytes,
   type IpFamily,
   loopbackNetworks,
-} from "../../../lib/base/index.ts";
-import { nft, NftBatch, type Element, type Expression } from "../../../lib/netlink/index.ts";
+} from "#lib/base/index.ts";
+import { nft, NftBatch, type Element, type Expression } from "#lib/netlink/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend, type Protocol, type Target } from "../plan.ts";
 
 export interface Layout {

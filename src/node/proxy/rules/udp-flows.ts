@@ -5,7 +5,7 @@
  * are now. A client that always uses one source port would reach a removed endpoint for ever. TCP connections are not
  * touched: they drain.
  */
-import type { Connection } from "../../../lib/netlink/index.ts";
+import type { Connection } from "#lib/netlink/index.ts";
 import { endpointsOfFrontend, type Backend, type Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 

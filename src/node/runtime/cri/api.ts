@@ -13,7 +13,7 @@ import {
   nested,
   string,
   strings,
-} from "../../../lib/grpc/index.ts";
+} from "#lib/grpc/index.ts";
 
 const Empty = message({});
 const Int64Value = message({ value: int(1) });

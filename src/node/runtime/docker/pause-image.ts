@@ -1,5 +1,5 @@
 /** The image of sandbox containers, with `pauseProgram` as its only file. Pure. */
-import { fileEntry, writeTar } from "../../../lib/tar/index.ts";
+import { fileEntry, writeTar } from "#lib/tar/index.ts";
 
 export const pauseImage = "kubun.local/pause:1";
 export const pauseCommand = "/pause";

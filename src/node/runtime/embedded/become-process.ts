@@ -7,7 +7,7 @@ import {
   PR,
   SECCOMP_SET_MODE_FILTER,
   X_OK,
-} from "../../../lib/linux/index.ts";
+} from "#lib/linux/index.ts";
 import { type Capability, capabilityNames, capabilityNumber, encodeCapabilities } from "./capabilities.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";

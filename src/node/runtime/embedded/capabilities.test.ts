@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { parseSignal } from "../../../lib/linux/index.ts";
+import { parseSignal } from "#lib/linux/index.ts";
 import { type Capability, capabilityNames, parseCapabilityMask, resolveCapabilities } from "./capabilities.ts";
 
 describe("capabilities", () => {

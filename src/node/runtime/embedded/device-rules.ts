@@ -2,7 +2,7 @@
  * Which devices the processes of a container may open, as rules of its control group. Version 1 takes them as text,
  * version 2 as a BPF program (Documentation/admin-guide/cgroup-v2.rst, "Device controller"). Pure.
  */
-import { S_IFBLK, S_IFCHR, S_IFMT } from "../../../lib/linux/index.ts";
+import { S_IFBLK, S_IFCHR, S_IFMT } from "#lib/linux/index.ts";
 import type { DeviceNode } from "./plan.ts";
 
 export interface DeviceRule {

@@ -14,7 +14,7 @@ import {
   signals,
   WEXITED,
   WNOWAIT,
-} from "../../../lib/linux/index.ts";
+} from "#lib/linux/index.ts";
 import { type ExitStatus, killedBy } from "./exit-status.ts";
 import { becomeResident } from "./resident.ts";
 import { fork, step, type Step } from "./steps.ts";

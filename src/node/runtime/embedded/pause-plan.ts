@@ -1,5 +1,5 @@
 /** The system calls that make the namespaces of a sandbox, and the process that holds them. Pure. */
-import { AT_FDCWD, CLONE, O } from "../../../lib/linux/index.ts";
+import { AT_FDCWD, CLONE, O } from "#lib/linux/index.ts";
 import type { SandboxConfig } from "../types.ts";
 import { becomeResident } from "./resident.ts";
 import { resetSignals, step, waitAt, type Step } from "./steps.ts";

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import type { Step } from "./steps.ts";
-import { cpuWeight, detectCgroups, updateSettings, v1Settings, v2Settings } from "./edge/cgroup.ts";
+import { cpuWeight, detectCgroups, updateSettings, v1Settings, v2Settings } from "./cgroup.ts";
 import { decodeExitStatus } from "./exit-status.ts";
 import { describeFailure } from "./become-process.ts";
 import { type ContainerPlan, planContainer, planExec } from "./plan.ts";
-import { findMissing, type HostFacts } from "./edge/agent/preflight.ts";
+import { findMissing, type HostFacts } from "./agent/preflight.ts";
 import { resolveProcess } from "./process-spec.ts";
 import { resolveUser } from "./users.ts";
 

@@ -18,10 +18,10 @@ import {
   RLIMIT_NOFILE,
   S_IFCHR,
   TIOCSCTTY,
-} from "../../../lib/linux/index.ts";
+} from "#lib/linux/index.ts";
 import { becomeProcess, closeFiles, type LastStepsPlan } from "./become-process.ts";
 import type { ContainerHook, ContainerSecurity } from "../types.ts";
-import type { CgroupLayout } from "./edge/cgroup.ts";
+import type { CgroupLayout } from "./cgroup.ts";
 import type { ResolvedImageMount, RootChanges } from "./records.ts";
 import {
   type Argument,

@@ -1,6 +1,6 @@
 /** From a container's configuration and its image to what execve gets. Pure. */
 import { resolveCapabilities } from "./capabilities.ts";
-import { defaultPath, parseSignal, signals } from "../../../lib/linux/index.ts";
+import { defaultPath, parseSignal, signals } from "#lib/linux/index.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildProfileFilter } from "./seccomp/profile-filter.ts";

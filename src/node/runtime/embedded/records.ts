@@ -1,6 +1,6 @@
 /** Records of sandboxes and containers on disk, and the paths of all files. Pure. */
 import { join } from "node:path";
-import { formats } from "../../../lib/base/index.ts";
+import { formats } from "#lib/base/index.ts";
 import type { Capability } from "./capabilities.ts";
 import type { ContainerConfig, SandboxConfig } from "../types.ts";
 import type { ResolvedUser } from "./users.ts";

@@ -4,7 +4,7 @@
  *
  * Each holds the only write end of a pipe, its lifeline. Nothing is written to it: its end is the event.
  */
-import { AT_EMPTY_PATH, F_DUPFD_CLOEXEC } from "../../../lib/linux/index.ts";
+import { AT_EMPTY_PATH, F_DUPFD_CLOEXEC } from "#lib/linux/index.ts";
 import { keepNoFiles, step, stringList, type Step } from "./steps.ts";
 
 /** Fixed numbers are below this one. */

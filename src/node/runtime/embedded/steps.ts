@@ -13,7 +13,7 @@ import {
   SIGCHLD,
   signals,
   type SystemCall,
-} from "../../../lib/linux/index.ts";
+} from "#lib/linux/index.ts";
 
 export type Argument =
   | number

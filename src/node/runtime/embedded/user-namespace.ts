@@ -4,7 +4,7 @@
  * On disk, files of volumes and images belong to the users whom the container sees; the mounts translate. Only the
  * changed files of a container belong to the users of the node.
  */
-import { CLONE } from "../../../lib/linux/index.ts";
+import { CLONE } from "#lib/linux/index.ts";
 import { step, type Step } from "./steps.ts";
 
 export interface UserNamespace {

@@ -1,5 +1,5 @@
 /** The Dockerfile instructions that `docker import --change` takes, applied to the configuration of an image. Pure. */
-import { defaultPath } from "../../../lib/linux/index.ts";
+import { defaultPath } from "#lib/linux/index.ts";
 
 /** The field `config` of an OCI image configuration. */
 export interface RunConfig {

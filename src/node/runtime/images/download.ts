@@ -1,5 +1,5 @@
 /** The body of a response as a stream that cannot hang, cannot exceed its size, and goes on after a broken connection. */
-import { type Clock, within } from "../../../lib/base/index.ts";
+import { type Clock, within } from "#lib/base/index.ts";
 
 /** A source that sends fewer bytes in this time counts as stalled. Time that the reader takes is not counted. */
 export interface Pace {

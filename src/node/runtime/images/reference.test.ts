@@ -3,7 +3,7 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { RuntimeError } from "../types.ts";
 import { readElfDependencies } from "./elf.ts";
 import { formatReference, isLoopback, parseReference } from "./reference.ts";
-import { parseChallenge } from "./edge/registry.ts";
+import { parseChallenge } from "./registry.ts";
 
 const digest = `sha256:${"a".repeat(64)}`;
 

@@ -1,5 +1,5 @@
 /** One simulated container: its status, its log, and the timers of its exit. */
-import type { Cancel, Clock } from "../../../lib/base/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { ContainerConfig, ContainerStatus, LogOptions, LogRecord } from "../types.ts";
 import type { ContainerScript } from "./scripts.ts";
 

@@ -1,5 +1,5 @@
 /** Images of a simulated runtime: records that a pull adds. */
-import type { Clock } from "../../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "../types.ts";
 import type { PullScript, SimulatedRuntimeOptions } from "./scripts.ts";
 
@@ -50,7 +50,7 @@ export class SimulatedImages implements ImageService {
   }
 }
 
-/** 64 hexadecimal digits that depend on the text only. No real hash: this file must run in the simulator without an edge. */
+/** 64 hexadecimal digits that depend on the text only. No real hash: this file must run in the simulator, without I/O. */
 function digestOf(text: string): string {
   let state = 0x811c9dc5;
   const bytes = Array.from({ length: 32 }, (_, index) => {

@@ -1,5 +1,5 @@
 /** What a simulated runtime is told to do. Without a script, containers start at once and run until they are stopped. */
-import type { World } from "../../../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import type { ContainerConfig, SandboxConfig } from "../types.ts";
 
 export interface SimulatedRuntimeOptions {

@@ -1,5 +1,5 @@
 /** Streams of simulated processes: exec, attach and connections to ports. */
-import { type Clock, concatBytes } from "../../../lib/base/index.ts";
+import { type Clock, concatBytes } from "#lib/base/index.ts";
 import type { ByteStream, ProcessSession } from "../types.ts";
 import type { SimulatedContainer } from "./container.ts";
 import type { ExecAnswer } from "./scripts.ts";

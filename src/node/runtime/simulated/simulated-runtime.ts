@@ -2,7 +2,7 @@
  * A runtime without containers: sandboxes and containers are records in memory, time is the World's. Kubelet tests run
  * on it with a fake clock; benchmarks and simulation run thousands of nodes on it in one process.
  */
-import type { World } from "../../../lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import {
   type ByteStream,
   type CgroupResources,

@@ -6,8 +6,8 @@
  *                                   │    ▲
  *                                   └────┘ next endpoint, pause after the last
  */
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import type { GrpcConnection } from "../../../lib/grpc/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { GrpcConnection } from "#lib/grpc/index.ts";
 
 export interface ClusterConnectionOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;

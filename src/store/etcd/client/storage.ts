@@ -4,10 +4,10 @@
  * A call that failed before it was sent, and a read that failed in any way, is tried again on the next endpoint until
  * its time is up. A write that was sent and not answered is reported as `OutcomeUnknown` and never sent twice.
  */
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import { connectGrpc, RpcError } from "../../../lib/grpc/index.ts";
-import type { ClientMethod, ClientTls, GrpcConnection, Init } from "../../../lib/grpc/index.ts";
-import { StorageError } from "../../mvcc/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { connectGrpc, RpcError } from "#lib/grpc/index.ts";
+import type { ClientMethod, ClientTls, GrpcConnection, Init } from "#lib/grpc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import type {
   LeaseReader,
   LeaseTimeToLive,
@@ -20,7 +20,7 @@ import type {
   WatchHandle,
   WatchRequest,
   WatchSink,
-} from "../../mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import { ClusterConnection } from "./cluster-connection.ts";
 import { rangeFromWire, rangeToWire, txnFromWire, txnToWire } from "../convert.ts";
 import { storageErrorTypeOf } from "../errors.ts";

@@ -1,9 +1,9 @@
 /** Transcripts: responses of etcd go in; requests to etcd and events for the sinks come out. */
 import { describe, expect, test } from "bun:test";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
-import { RpcError } from "../../../lib/grpc/index.ts";
-import { StorageError } from "../../mvcc/index.ts";
-import type { WatchHandle } from "../../mvcc/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { RpcError } from "#lib/grpc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { WatchHandle } from "#store/mvcc/index.ts";
 import { WatchResponse, WireWatchRequest } from "../messages.ts";
 import { WatchClient } from "./watch-client.ts";
 import type { WatchCallEvents } from "./watch-client.ts";

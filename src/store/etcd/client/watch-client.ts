@@ -8,10 +8,10 @@
  * `next` is the position of a watch: everything before it was delivered. It advances with events and with progress
  * responses. A progress response is valid only for watches that the server had confirmed before the request.
  */
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import type { ClientCall, RpcError } from "../../../lib/grpc/index.ts";
-import { StorageError } from "../../mvcc/index.ts";
-import type { StorageEvent, WatchHandle, WatchRequest, WatchSink } from "../../mvcc/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { ClientCall, RpcError } from "#lib/grpc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
+import type { StorageEvent, WatchHandle, WatchRequest, WatchSink } from "#store/mvcc/index.ts";
 import { eventFromWire } from "../convert.ts";
 import { watchFilters } from "../messages.ts";
 import type { WatchResponse, WireEvent, WireWatchRequest } from "../messages.ts";

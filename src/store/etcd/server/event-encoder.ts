@@ -2,7 +2,7 @@
  * Encodes events once for all watches that get the same ones. The storage passes the same array of events to all
  * watches with the same request, on any number of connections.
  */
-import type { StorageEvent } from "../../mvcc/index.ts";
+import type { StorageEvent } from "#store/mvcc/index.ts";
 import { eventToWire } from "../convert.ts";
 import { WatchResponseShared } from "../messages.ts";
 import type { ResponseHeader } from "../messages.ts";

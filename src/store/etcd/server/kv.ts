@@ -1,7 +1,7 @@
 /** Range, Put, DeleteRange, Txn, Compact. */
-import { unreachable } from "../../../lib/base/index.ts";
-import type { Init, MessageOf, Method } from "../../../lib/grpc/index.ts";
-import { unary } from "../../../lib/grpc/index.ts";
+import { unreachable } from "#lib/base/index.ts";
+import type { Init, MessageOf, Method } from "#lib/grpc/index.ts";
+import { unary } from "#lib/grpc/index.ts";
 import type {
   KeyValue,
   Op,
@@ -10,7 +10,7 @@ import type {
   RangeResponse,
   TxnRequest,
   TxnResponse,
-} from "../../mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import { compareFromWire, rangeEndOf } from "../convert.ts";
 import { etcdError, rpcErrorOf } from "../errors.ts";
 import {

@@ -1,7 +1,7 @@
 /** LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive, LeaseLeases. */
-import { RpcError, stream, unary } from "../../../lib/grpc/index.ts";
-import type { Method } from "../../../lib/grpc/index.ts";
-import { StorageError } from "../../mvcc/index.ts";
+import { RpcError, stream, unary } from "#lib/grpc/index.ts";
+import type { Method } from "#lib/grpc/index.ts";
+import { StorageError } from "#store/mvcc/index.ts";
 import { etcdError, rpcErrorOf } from "../errors.ts";
 import type { HeaderMaker } from "./kv.ts";
 import {

@@ -1,10 +1,10 @@
 /**
  * Status, Hash, HashKV, Snapshot, Defragment, Alarm; and the methods that are refused with the command to use instead.
  */
-import { sleep } from "../../../lib/base/index.ts";
-import { RpcError, stream, unary } from "../../../lib/grpc/index.ts";
-import type { MessageOf, Method, ServerCall, StreamHandler } from "../../../lib/grpc/index.ts";
-import type { KeyValue } from "../../mvcc/index.ts";
+import { sleep } from "#lib/base/index.ts";
+import { RpcError, stream, unary } from "#lib/grpc/index.ts";
+import type { MessageOf, Method, ServerCall, StreamHandler } from "#lib/grpc/index.ts";
+import type { KeyValue } from "#store/mvcc/index.ts";
 import { rpcErrorOf } from "../errors.ts";
 import type { HeaderMaker } from "./kv.ts";
 import {
@@ -20,7 +20,7 @@ import {
   StatusResponse,
 } from "../messages.ts";
 import type { ResponseHeader } from "../messages.ts";
-import { createSha256 } from "../snapshot/edge/sha256.ts";
+import { createSha256 } from "../snapshot/sha256.ts";
 import { planSnapshot, readContents } from "../snapshot/snapshot-writer.ts";
 import type { SnapshotContents } from "../snapshot/snapshot-writer.ts";
 import type { EtcdApiOptions } from "./types.ts";

@@ -1,6 +1,6 @@
 /** All methods of etcd's v3 API, by path. */
-import { RpcError, stream, unary } from "../../../lib/grpc/index.ts";
-import type { Method } from "../../../lib/grpc/index.ts";
+import { RpcError, stream, unary } from "#lib/grpc/index.ts";
+import type { Method } from "#lib/grpc/index.ts";
 import { etcdError, rpcErrorOf } from "../errors.ts";
 import { EventEncoder } from "./event-encoder.ts";
 import { kvMethods } from "./kv.ts";

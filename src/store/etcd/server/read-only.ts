@@ -1,6 +1,6 @@
 /** Keys that clients of the etcd API can read but not change. */
-import { RpcError } from "../../../lib/grpc/index.ts";
-import type { Op } from "../../mvcc/index.ts";
+import { RpcError } from "#lib/grpc/index.ts";
+import type { Op } from "#store/mvcc/index.ts";
 
 export class ReadOnlyKeys {
   readonly #prefixes: readonly string[];

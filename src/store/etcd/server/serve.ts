@@ -1,5 +1,5 @@
 /** The etcd API on a port. */
-import { listenGrpc } from "../../../lib/grpc/index.ts";
+import { listenGrpc } from "#lib/grpc/index.ts";
 import { etcdMethods } from "./methods.ts";
 import type { EtcdApiOptions } from "./types.ts";
 

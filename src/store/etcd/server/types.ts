@@ -1,6 +1,6 @@
 /** What the etcd API needs: the storage, and the status of the member. */
-import type { World } from "../../../lib/base/index.ts";
-import type { LeaseReader, Storage } from "../../mvcc/index.ts";
+import type { World } from "#lib/base/index.ts";
+import type { LeaseReader, Storage } from "#store/mvcc/index.ts";
 
 export interface EtcdApiOptions {
   readonly world: Pick<World, "clock" | "log">;

@@ -1,8 +1,8 @@
 /** Transcripts: requests and writes go in, responses come out. */
 import { describe, expect, test } from "bun:test";
-import { concatBytes } from "../../../lib/base/index.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
-import { createMemoryStorage } from "../../mvcc/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { EventEncoder, responseBytes } from "./event-encoder.ts";
 import { WatchResponse, WireWatchRequest } from "../messages.ts";
 import { queuedBytesHigh, WatchStream } from "./watch-stream.ts";

@@ -17,7 +17,7 @@
  * Invariants: a watch gets each revision after its start once, complete and in order. `created` comes before its
  * events. A progress response comes after all events up to its revision, of all watches of the stream.
  */
-import type { StorageError, StorageEvent, Storage, WatchHandle } from "../../mvcc/index.ts";
+import type { StorageError, StorageEvent, Storage, WatchHandle } from "#store/mvcc/index.ts";
 import { etcdError } from "../errors.ts";
 import type { EventEncoder } from "./event-encoder.ts";
 import { watchFilters, WatchResponseOwn } from "../messages.ts";

@@ -5,7 +5,7 @@
  *   page 0, 1  meta (root page, pages in all, checksum)      page 2  list of free pages, empty
  *   then the trees of the large buckets, leaves before branches, and last the root with all buckets
  */
-import { assert } from "../../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 
 export interface BoltBucket {
   readonly name: string;

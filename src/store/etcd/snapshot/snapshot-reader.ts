@@ -1,10 +1,10 @@
 /** Reads the file of `etcdctl snapshot save` or of a backup: the newest value of each key, and the leases. */
-import { int, message } from "../../../lib/grpc/index.ts";
-import type { KeyValue } from "../../mvcc/index.ts";
+import { int, message } from "#lib/grpc/index.ts";
+import type { KeyValue } from "#store/mvcc/index.ts";
 import { BoltError, BoltReader } from "./bolt-reader.ts";
 import type { RandomAccess } from "./bolt-reader.ts";
 import { WireKeyValue } from "../messages.ts";
-import { createSha256 } from "./edge/sha256.ts";
+import { createSha256 } from "./sha256.ts";
 
 export interface SnapshotFile {
   /** The newest one in it. */

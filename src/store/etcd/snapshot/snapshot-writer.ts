@@ -3,8 +3,8 @@
  * the keys at one revision without earlier versions, like a store that was just compacted. `etcdutl snapshot restore`
  * accepts it.
  */
-import { int, message } from "../../../lib/grpc/index.ts";
-import type { KeyValue, LeaseReader, Storage } from "../../mvcc/index.ts";
+import { int, message } from "#lib/grpc/index.ts";
+import type { KeyValue, LeaseReader, Storage } from "#store/mvcc/index.ts";
 import { planBolt } from "./bolt-writer.ts";
 import type { BoltBucket, BoltFile, BoltItem } from "./bolt-writer.ts";
 import { WireKeyValue } from "../messages.ts";

@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { testFolder } from "../../../../test/support/test-folder.ts";
-import type { Moment } from "../../mvcc/index.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import type { Moment } from "#store/mvcc/index.ts";
 import { Archive, type Change } from "./archive.ts";
 
 const encoder = new TextEncoder();

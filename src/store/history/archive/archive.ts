@@ -6,7 +6,7 @@
  * a small change costs a few dozen bytes, and the oldest versions can be deleted without rewriting the others.
  */
 import { Database } from "bun:sqlite";
-import { formats } from "../../../lib/base/index.ts";
+import { formats } from "#lib/base/index.ts";
 import type {
   Moment,
   PastKeyValue,
@@ -14,7 +14,7 @@ import type {
   PastRangeResponse,
   PastVersion,
   PointInTime,
-} from "../../mvcc/index.ts";
+} from "#store/mvcc/index.ts";
 import { compress, decompress } from "./compress.ts";
 
 export interface Change {

@@ -1,7 +1,7 @@
 /**
  * Runs the history file on a thread of its own: SQLite is synchronous and would block every other task of this thread.
  */
-import { startThread } from "../../../lib/base/edge.ts";
+import { startThread } from "#lib/base/io.ts";
 import type { ArchiveLimits } from "./archive.ts";
 import type { ArchiveClient } from "../archive-client.ts";
 

@@ -2,7 +2,7 @@
  * The interface of the member to its consensus, which runs on this thread (local-consensus.ts) or on its own
  * (thread/thread-client.ts). Properties are as current as the last event; everything else is a message.
  */
-import type { LagHistogram } from "../../../lib/base/index.ts";
+import type { LagHistogram } from "#lib/base/index.ts";
 import type {
   ChangeRefusal,
   Configuration,
@@ -11,7 +11,7 @@ import type {
   Membership,
   Message,
   SnapshotMeta,
-} from "../../raft/index.ts";
+} from "#store/raft/index.ts";
 import type { ConsensusEvents } from "./events.ts";
 import type { AcceptedWrites } from "./log-writer.ts";
 import type { Identity } from "../log/identity.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { createTestWorld, seededRandom } from "../../../../test/conformance/storage/harness.ts";
-import { createFakeWorld } from "../../../lib/base/fake-world.ts";
-import type { Message } from "../../raft/index.ts";
+import { createTestWorld, seededRandom } from "#test/conformance/storage/harness.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import type { Message } from "#store/raft/index.ts";
 import { FaultyDisk } from "../log/faulty-disk.ts";
 import { openMember } from "../open-member.ts";
 import type { MemberOptions } from "../member.ts";

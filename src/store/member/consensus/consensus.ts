@@ -17,8 +17,8 @@
  * While one frame of the log is written and synced, proposals queue up; the next frame takes them all (group commit). Time is
  * counted in ticks. A single member has none, because it waits for no other member.
  */
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import { Raft } from "../../raft/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { Raft } from "#store/raft/index.ts";
 import type {
   ChangeRefusal,
   Configuration,
@@ -30,7 +30,7 @@ import type {
   RaftStatus,
   Ready,
   SnapshotMeta,
-} from "../../raft/index.ts";
+} from "#store/raft/index.ts";
 import type { CrashPoint } from "../crash-points.ts";
 import { isNoSpace } from "../log/disk.ts";
 import type { SpaceReserve } from "../log/space-reserve.ts";

@@ -1,5 +1,5 @@
 /** What the consensus reports to the member. */
-import type { Configuration, Loss, Message } from "../../raft/index.ts";
+import type { Configuration, Loss, Message } from "#store/raft/index.ts";
 import type { Origin } from "./sessions.ts";
 
 export interface CommittedEntry {

@@ -1,6 +1,6 @@
 /** Reads that wait until a quorum confirms the leader (§6.4). Reads that begin together share one confirmation. */
-import { none } from "../../raft/index.ts";
-import type { Raft, ReadState } from "../../raft/index.ts";
+import { none } from "#store/raft/index.ts";
+import type { Raft, ReadState } from "#store/raft/index.ts";
 import type { ConsensusEvents } from "./events.ts";
 import { requestTimeoutTicks, resendTicks } from "./timing.ts";
 

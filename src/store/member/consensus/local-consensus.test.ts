@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createTestWorld, seededRandom } from "../../../../test/conformance/storage/harness.ts";
+import { createTestWorld, seededRandom } from "#test/conformance/storage/harness.ts";
 import { FaultyDisk } from "../log/faulty-disk.ts";
 import { Wal } from "../log/wal.ts";
 import type { ConsensusHostEvents } from "./consensus-host.ts";

@@ -1,6 +1,6 @@
 /** The consensus on the thread of the member: raft with its log and its connections to peers. */
-import type { World } from "../../../lib/base/index.ts";
-import { members } from "../../raft/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { members } from "#store/raft/index.ts";
 import type {
   ChangeRefusal,
   Configuration,
@@ -9,7 +9,7 @@ import type {
   Membership,
   Message,
   SnapshotMeta,
-} from "../../raft/index.ts";
+} from "#store/raft/index.ts";
 import { Consensus } from "./consensus.ts";
 import type {
   ConsensusHost,

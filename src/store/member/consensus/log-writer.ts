@@ -1,7 +1,7 @@
 /** Writes to the log, one operation after the other, and finds the space for them on the disk. */
-import { assert } from "../../../lib/base/index.ts";
-import type { Cancel, World } from "../../../lib/base/index.ts";
-import type { Entry } from "../../raft/index.ts";
+import { assert } from "#lib/base/index.ts";
+import type { Cancel, World } from "#lib/base/index.ts";
+import type { Entry } from "#store/raft/index.ts";
 import { isNoSpace } from "../log/disk.ts";
 import type { SpaceReserve } from "../log/space-reserve.ts";
 import { encodeConfiguration, entryOverheadBytes } from "../log/wal.ts";

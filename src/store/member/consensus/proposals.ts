@@ -5,7 +5,7 @@
  * (envelope.ts) and is sent to the leader, again and again, until it comes back committed. Every member then counts only the
  * first copy (sessions.ts).
  */
-import type { Entry, MemberId, Raft } from "../../raft/index.ts";
+import type { Entry, MemberId, Raft } from "#store/raft/index.ts";
 import { entryOverheadBytes } from "../log/wal.ts";
 import type { Wal } from "../log/wal.ts";
 import { seal, sealBytes, unseal } from "./envelope.ts";

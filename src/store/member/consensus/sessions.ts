@@ -7,8 +7,8 @@
  * late copies of its proposals are ignored. Sessions of removed members are kept, because a member may be added again
  * before the last copy arrives. They are few and small.
  */
-import { assert } from "../../../lib/base/index.ts";
-import type { MemberId } from "../../raft/index.ts";
+import { assert } from "#lib/base/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
 
 export interface Origin {
   readonly member: MemberId;

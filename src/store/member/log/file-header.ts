@@ -1,5 +1,5 @@
 /** The first frame of every file. It contains JSON, so that `head -c` shows what the file is. */
-import { formats } from "../../../lib/base/index.ts";
+import { formats } from "#lib/base/index.ts";
 import { FormatError } from "../bytes.ts";
 import type { ByteWriter } from "../bytes.ts";
 import { readFrame, writeFrame } from "./frame.ts";

@@ -6,7 +6,7 @@
  * The checksum covers the sequence number, the length and the payload, and starts with a random seed of the file. So neither
  * a frame of another file nor bytes in a client's value are taken for a frame of this file.
  */
-import { crc32 } from "../../../lib/base/index.ts";
+import { crc32 } from "#lib/base/index.ts";
 import type { ByteWriter } from "../bytes.ts";
 import { crc32c } from "./crc32c.ts";
 

@@ -1,5 +1,5 @@
-import type { Random } from "../../../lib/base/index.ts";
-import type { Configuration } from "../../raft/index.ts";
+import type { Random } from "#lib/base/index.ts";
+import type { Configuration } from "#store/raft/index.ts";
 
 /**
  * The member that owns the files. The identity is in the header of every file, so that files of two members are never

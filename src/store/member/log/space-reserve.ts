@@ -2,7 +2,7 @@
  * Disk space that is set aside for the log: a file of zeros. When the disk is full, it becomes the next segment of the log.
  * So the writes by which pods and objects are removed still work, and no other program can take the space.
  */
-import { Semaphore } from "../../../lib/base/index.ts";
+import { Semaphore } from "#lib/base/index.ts";
 import type { Disk } from "./disk.ts";
 import { isNoSpace } from "./disk.ts";
 

@@ -15,8 +15,8 @@
  * A frame may record that a received snapshot replaced the state. All entries before that frame are then invalid, whatever
  * their index.
  */
-import { assert } from "../../../lib/base/index.ts";
-import type { Configuration, Entry, HardState } from "../../raft/index.ts";
+import { assert } from "#lib/base/index.ts";
+import type { Configuration, Entry, HardState } from "#store/raft/index.ts";
 import { BootRecord } from "./boot-record.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
 import type { Disk, DiskFile } from "./disk.ts";

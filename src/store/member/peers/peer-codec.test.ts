@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { Message } from "../../raft/index.ts";
+import type { Message } from "#store/raft/index.ts";
 import { decodePeerMessage, encodePeerMessage } from "./peer-codec.ts";
 import type { PeerMessage } from "./peer-codec.ts";
 

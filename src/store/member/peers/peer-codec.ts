@@ -2,8 +2,8 @@
  * Messages between members as bytes, version 1. An unknown kind is ignored, so that a newer member can send new kinds
  * to older ones. When the meaning of a kind changes, it gets a new number.
  */
-import { unreachable } from "../../../lib/base/index.ts";
-import type { Entry, FollowerStatus, Message } from "../../raft/index.ts";
+import { unreachable } from "#lib/base/index.ts";
+import type { Entry, FollowerStatus, Message } from "#store/raft/index.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
 import type { StateDigest } from "../state-check.ts";
 import { decodeConfiguration, encodeConfiguration } from "../log/wal.ts";

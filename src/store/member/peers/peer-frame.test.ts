@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mulberry32 } from "../../../lib/base/fake-world.ts";
+import { mulberry32 } from "#lib/base/fake-world.ts";
 import { PeerFrameQueue, PeerFrameReader, peerFrameMaxBytes } from "./peer-frame.ts";
 
 const sent = [0, 1, 3, 4, 70_000, 0, 300, 65_536].map((length, i) => ({

@@ -2,7 +2,7 @@
  * Framing of a connection between members: a length (24 bits) and a kind (8 bits), little-endian, then the payload.
  * Both ends begin with a `hello`.
  */
-import { assert } from "../../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
 import { FormatError } from "../bytes.ts";
 
 const kinds = ["hello", "ping", "message", "chunk", "end", "credit", "taken", "refused"] as const;

@@ -1,5 +1,5 @@
 /** The network between members, as the consensus uses it. */
-import type { MemberId } from "../../raft/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
 
 export interface PeerTransport {
   /** Called once, before anything else. */

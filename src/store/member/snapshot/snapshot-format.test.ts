@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Store } from "../../mvcc/index.ts";
+import { Store } from "#store/mvcc/index.ts";
 import { ByteWriter } from "../bytes.ts";
 import { SnapshotReader, writeSnapshot } from "./snapshot-format.ts";
 import type { PayloadOutput } from "./snapshot-format.ts";

@@ -4,9 +4,9 @@
  *
  *   meta │ key-values as of the compact revision … │ events since … │ end
  */
-import type { SnapshotMeta } from "../../raft/index.ts";
-import { Store } from "../../mvcc/index.ts";
-import type { StoreExport } from "../../mvcc/index.ts";
+import type { SnapshotMeta } from "#store/raft/index.ts";
+import { Store } from "#store/mvcc/index.ts";
+import type { StoreExport } from "#store/mvcc/index.ts";
 import { ByteReader, FormatError } from "../bytes.ts";
 import type { ByteWriter } from "../bytes.ts";
 import { readEvent, readKeyValue, writeEvent, writeKeyValue } from "../command-codec.ts";

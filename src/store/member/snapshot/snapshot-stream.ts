@@ -2,7 +2,7 @@
  * A snapshot as a stream to another member: first the raft message that announces it, then its payloads, each in a
  * frame with a checksum. The receiver writes a file and builds the state at the same time.
  */
-import type { Message } from "../../raft/index.ts";
+import type { Message } from "#store/raft/index.ts";
 import { FormatError } from "../bytes.ts";
 import { decodePeerMessage, encodePeerMessage } from "../peers/peer-codec.ts";
 import { asChunk, fromChunk, readChunks, receiveSnapshot } from "./snapshot.ts";

@@ -1,6 +1,6 @@
 /** The member's side of a consensus that runs on a thread of its own. */
-import { assert } from "../../../lib/base/index.ts";
-import type { LagHistogram } from "../../../lib/base/index.ts";
+import { assert } from "#lib/base/index.ts";
+import type { LagHistogram } from "#lib/base/index.ts";
 import type {
   ChangeRefusal,
   Configuration,
@@ -8,7 +8,7 @@ import type {
   MemberId,
   Membership,
   SnapshotMeta,
-} from "../../raft/index.ts";
+} from "#store/raft/index.ts";
 import { ByteWriter } from "../bytes.ts";
 import type {
   ConsensusHost,
@@ -21,7 +21,7 @@ import type {
 } from "../consensus/consensus-host.ts";
 import type { AcceptedWrites } from "../consensus/log-writer.ts";
 import { initialConfiguration } from "../log/identity.ts";
-import type { PeerTls } from "../edge/peer-link.ts";
+import type { PeerTls } from "../peers/peer-link.ts";
 import { SharedSlots, slotBytesMax } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { decodeCommitted, writeProposal } from "./thread-codec.ts";

@@ -1,12 +1,12 @@
 /** Messages between the thread of the member and that of the consensus. They arrive in order, and none is lost. */
-import type { Configuration, FollowerStatus, Loss, MemberId, Membership, SnapshotMeta } from "../../raft/index.ts";
+import type { Configuration, FollowerStatus, Loss, MemberId, Membership, SnapshotMeta } from "#store/raft/index.ts";
 import type { RefusalReason } from "../consensus/events.ts";
 import type { ConsensusStart, ConsensusStatus, MemberMessage, SnapshotMessage } from "../consensus/consensus-host.ts";
 import type { AcceptedWrites } from "../consensus/log-writer.ts";
 import { DiskError } from "../log/disk.ts";
 import type { DiskErrorType } from "../log/disk.ts";
 import { DamageError } from "../log/identity.ts";
-import type { PeerTls } from "../edge/peer-link.ts";
+import type { PeerTls } from "../peers/peer-link.ts";
 
 /** One end of the channel. Buffers in `transfer` must not be used after `post`. */
 export interface Port {

@@ -2,10 +2,10 @@
  * The consensus' side of a consensus that runs on a thread of its own. Events are sent together, once per turn of the
  * event loop.
  */
-import type { Cancel, Clock, LoopLag } from "../../../lib/base/index.ts";
-import type { Configuration, FollowerStatus } from "../../raft/index.ts";
+import type { Cancel, Clock, LoopLag } from "#lib/base/index.ts";
+import type { Configuration, FollowerStatus } from "#store/raft/index.ts";
 import type { ConsensusHost, ConsensusHostEvents } from "../consensus/consensus-host.ts";
-import type { PeerTls } from "../edge/peer-link.ts";
+import type { PeerTls } from "../peers/peer-link.ts";
 import type { SavedSession } from "../consensus/sessions.ts";
 import { freeSlot } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";

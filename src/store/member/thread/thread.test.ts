@@ -2,18 +2,18 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createTestWorld, put, write } from "../../../../test/conformance/storage/harness.ts";
+import { createTestWorld, put, write } from "#test/conformance/storage/harness.ts";
 import { ByteWriter } from "../bytes.ts";
 import type { CommittedEntry } from "../consensus/events.ts";
-import { startConsensusThread } from "../edge/consensus-thread.ts";
-import { createFileDisk } from "../edge/file-disk.ts";
+import { startConsensusThread } from "./consensus-thread.ts";
+import { createFileDisk } from "../log/file-disk.ts";
 import { DamageError } from "../log/identity.ts";
 import { openMember } from "../open-member.ts";
 import type { Member } from "../member.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { decodeCommitted, encodeCommitted, readProposals, writeProposal } from "./thread-codec.ts";
 import type { Port, ThreadMessage } from "./thread-messages.ts";
-import { testFolder } from "../../../../test/support/test-folder.ts";
+import { testFolder } from "#test/support/test-folder.ts";
 
 async function open(directory: string, onFatal: (error: unknown) => void = () => {}): Promise<Member> {
   const consensus = await startConsensusThread({ directory, logLevel: "warn" });

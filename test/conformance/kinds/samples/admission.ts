@@ -1,11 +1,11 @@
 import { expect } from "bun:test";
-import { mutatingAdmissionPolicies } from "../../../../src/api/kinds/admissionregistration/v1/mutatingadmissionpolicy.ts";
-import { mutatingAdmissionPolicyBindings } from "../../../../src/api/kinds/admissionregistration/v1/mutatingadmissionpolicybinding.ts";
-import { mutatingWebhookConfigurations } from "../../../../src/api/kinds/admissionregistration/v1/mutatingwebhookconfiguration.ts";
-import { validatingAdmissionPolicies } from "../../../../src/api/kinds/admissionregistration/v1/validatingadmissionpolicy.ts";
-import { validatingAdmissionPolicyBindings } from "../../../../src/api/kinds/admissionregistration/v1/validatingadmissionpolicybinding.ts";
-import { validatingWebhookConfigurations } from "../../../../src/api/kinds/admissionregistration/v1/validatingwebhookconfiguration.ts";
-import { apiServices } from "../../../../src/api/kinds/apiregistration/v1/apiservice.ts";
+import { mutatingAdmissionPolicies } from "#api/kinds/admissionregistration/v1/mutatingadmissionpolicy.ts";
+import { mutatingAdmissionPolicyBindings } from "#api/kinds/admissionregistration/v1/mutatingadmissionpolicybinding.ts";
+import { mutatingWebhookConfigurations } from "#api/kinds/admissionregistration/v1/mutatingwebhookconfiguration.ts";
+import { validatingAdmissionPolicies } from "#api/kinds/admissionregistration/v1/validatingadmissionpolicy.ts";
+import { validatingAdmissionPolicyBindings } from "#api/kinds/admissionregistration/v1/validatingadmissionpolicybinding.ts";
+import { validatingWebhookConfigurations } from "#api/kinds/admissionregistration/v1/validatingwebhookconfiguration.ts";
+import { apiServices } from "#api/kinds/apiregistration/v1/apiservice.ts";
 import type { InvalidCase, KindSample } from "./sample.ts";
 
 const rule = { operations: ["CREATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["pods"] };

@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
-import { controllerRevisions } from "../../../../src/api/kinds/apps/v1/controllerrevision.ts";
-import { daemonSets } from "../../../../src/api/kinds/apps/v1/daemonset.ts";
-import { deployments } from "../../../../src/api/kinds/apps/v1/deployment.ts";
-import { replicaSets } from "../../../../src/api/kinds/apps/v1/replicaset.ts";
-import { statefulSets } from "../../../../src/api/kinds/apps/v1/statefulset.ts";
+import { controllerRevisions } from "#api/kinds/apps/v1/controllerrevision.ts";
+import { daemonSets } from "#api/kinds/apps/v1/daemonset.ts";
+import { deployments } from "#api/kinds/apps/v1/deployment.ts";
+import { replicaSets } from "#api/kinds/apps/v1/replicaset.ts";
+import { statefulSets } from "#api/kinds/apps/v1/statefulset.ts";
 import { badTemplateSelector, template, templateCells } from "./pod-template.ts";
 import type { InvalidCase, KindSample } from "./sample.ts";
 

@@ -1,6 +1,6 @@
 import { expect } from "bun:test";
-import { cronJobs } from "../../../../src/api/kinds/batch/v1/cronjob.ts";
-import { jobs } from "../../../../src/api/kinds/batch/v1/job.ts";
+import { cronJobs } from "#api/kinds/batch/v1/cronjob.ts";
+import { jobs } from "#api/kinds/batch/v1/job.ts";
 import type { Loose } from "../harness.ts";
 import { template, templateCells } from "./pod-template.ts";
 import type { InvalidCase, KindSample } from "./sample.ts";

@@ -1,6 +1,6 @@
-import { kinds } from "../../../../src/api/index.ts";
-import { createKeyRequest } from "../../../../src/lib/pki/index.ts";
-import { testAuthority } from "../../../support/test-authority.ts";
+import { kinds } from "#api/index.ts";
+import { createKeyRequest } from "#lib/pki/index.ts";
+import { testAuthority } from "#test/support/test-authority.ts";
 import type { KindSample } from "./sample.ts";
 
 const signerName = "example.com/pods";

@@ -1,7 +1,7 @@
 import { expect } from "bun:test";
-import { certificateSigningRequests } from "../../../../src/api/kinds/certificates/v1/certificatesigningrequest.ts";
-import { flowSchemas } from "../../../../src/api/kinds/flowcontrol/v1/flowschema.ts";
-import { priorityLevelConfigurations } from "../../../../src/api/kinds/flowcontrol/v1/prioritylevelconfiguration.ts";
+import { certificateSigningRequests } from "#api/kinds/certificates/v1/certificatesigningrequest.ts";
+import { flowSchemas } from "#api/kinds/flowcontrol/v1/flowschema.ts";
+import { priorityLevelConfigurations } from "#api/kinds/flowcontrol/v1/prioritylevelconfiguration.ts";
 import type { KindSample } from "./sample.ts";
 
 const resourceRule = { verbs: ["get"], apiGroups: [""], resources: ["pods"], namespaces: ["*"] };

@@ -1,7 +1,7 @@
 /** A sample of a custom resource. */
-import type { CustomResourceDefinition } from "../../../../src/api/types/apiextensions.v1.ts";
-import { resourcesOf } from "../../../../src/api/crd/index.ts";
-import { storageVersionMigrations } from "../../../../src/api/kinds/storagemigration/v1/storageversionmigration.ts";
+import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
+import { resourcesOf } from "#api/crd/index.ts";
+import { storageVersionMigrations } from "#api/kinds/storagemigration/v1/storageversionmigration.ts";
 import type { KindSample } from "./sample.ts";
 
 const condition = { lastTransitionTime: "2026-11-22T10:00:00Z", message: "", reason: "Test", status: "True" };

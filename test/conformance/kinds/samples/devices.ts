@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
-import { deviceClasses } from "../../../../src/api/kinds/resource/v1/deviceclass.ts";
-import { deviceTaintRules } from "../../../../src/api/kinds/resource/v1/devicetaintrule.ts";
-import { resourceClaims } from "../../../../src/api/kinds/resource/v1/resourceclaim.ts";
-import { resourceClaimTemplates } from "../../../../src/api/kinds/resource/v1/resourceclaimtemplate.ts";
-import { resourceSlices } from "../../../../src/api/kinds/resource/v1/resourceslice.ts";
+import { deviceClasses } from "#api/kinds/resource/v1/deviceclass.ts";
+import { deviceTaintRules } from "#api/kinds/resource/v1/devicetaintrule.ts";
+import { resourceClaims } from "#api/kinds/resource/v1/resourceclaim.ts";
+import { resourceClaimTemplates } from "#api/kinds/resource/v1/resourceclaimtemplate.ts";
+import { resourceSlices } from "#api/kinds/resource/v1/resourceslice.ts";
 import type { KindSample } from "./sample.ts";
 
 const selectors = [{ cel: { expression: 'device.driver == "gpu.example.com"' } }];

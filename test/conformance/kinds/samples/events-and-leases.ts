@@ -1,6 +1,6 @@
-import { leases } from "../../../../src/api/kinds/coordination/v1/lease.ts";
-import { endpointSlices } from "../../../../src/api/kinds/discovery/v1/endpointslice.ts";
-import { newEvents } from "../../../../src/api/kinds/events/v1/event.ts";
+import { leases } from "#api/kinds/coordination/v1/lease.ts";
+import { endpointSlices } from "#api/kinds/discovery/v1/endpointslice.ts";
+import { newEvents } from "#api/kinds/events/v1/event.ts";
 import type { KindSample } from "./sample.ts";
 
 export const eventSamples: readonly KindSample[] = [

@@ -1,9 +1,9 @@
 import { expect } from "bun:test";
-import { ingresses } from "../../../../src/api/kinds/networking/v1/ingress.ts";
-import { ingressClasses } from "../../../../src/api/kinds/networking/v1/ingressclass.ts";
-import { ipAddresses } from "../../../../src/api/kinds/networking/v1/ipaddress.ts";
-import { networkPolicies } from "../../../../src/api/kinds/networking/v1/networkpolicy.ts";
-import { serviceCidrs } from "../../../../src/api/kinds/networking/v1/servicecidr.ts";
+import { ingresses } from "#api/kinds/networking/v1/ingress.ts";
+import { ingressClasses } from "#api/kinds/networking/v1/ingressclass.ts";
+import { ipAddresses } from "#api/kinds/networking/v1/ipaddress.ts";
+import { networkPolicies } from "#api/kinds/networking/v1/networkpolicy.ts";
+import { serviceCidrs } from "#api/kinds/networking/v1/servicecidr.ts";
 import type { KindSample } from "./sample.ts";
 
 const backend = { service: { name: "web", port: { number: 80 } } };

@@ -1,8 +1,8 @@
-import { horizontalPodAutoscalersV1 } from "../../../../src/api/kinds/autoscaling/v1/horizontalpodautoscaler.ts";
-import { horizontalPodAutoscalers } from "../../../../src/api/kinds/autoscaling/v2/horizontalpodautoscaler.ts";
-import { runtimeClasses } from "../../../../src/api/kinds/node/v1/runtimeclass.ts";
-import { podDisruptionBudgets } from "../../../../src/api/kinds/policy/v1/poddisruptionbudget.ts";
-import { priorityClasses } from "../../../../src/api/kinds/scheduling/v1/priorityclass.ts";
+import { horizontalPodAutoscalersV1 } from "#api/kinds/autoscaling/v1/horizontalpodautoscaler.ts";
+import { horizontalPodAutoscalers } from "#api/kinds/autoscaling/v2/horizontalpodautoscaler.ts";
+import { runtimeClasses } from "#api/kinds/node/v1/runtimeclass.ts";
+import { podDisruptionBudgets } from "#api/kinds/policy/v1/poddisruptionbudget.ts";
+import { priorityClasses } from "#api/kinds/scheduling/v1/priorityclass.ts";
 import { expect } from "bun:test";
 import type { InvalidCase, KindSample } from "./sample.ts";
 

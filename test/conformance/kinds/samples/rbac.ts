@@ -1,8 +1,8 @@
 import { expect } from "bun:test";
-import { clusterRoleBindings } from "../../../../src/api/kinds/rbac/v1/clusterrolebinding.ts";
-import { clusterRoles } from "../../../../src/api/kinds/rbac/v1/clusterrole.ts";
-import { roleBindings } from "../../../../src/api/kinds/rbac/v1/rolebinding.ts";
-import { roles } from "../../../../src/api/kinds/rbac/v1/role.ts";
+import { clusterRoleBindings } from "#api/kinds/rbac/v1/clusterrolebinding.ts";
+import { clusterRoles } from "#api/kinds/rbac/v1/clusterrole.ts";
+import { roleBindings } from "#api/kinds/rbac/v1/rolebinding.ts";
+import { roles } from "#api/kinds/rbac/v1/role.ts";
 import type { InvalidCase, KindSample } from "./sample.ts";
 
 const group = "rbac.authorization.k8s.io";

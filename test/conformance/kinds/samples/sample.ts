@@ -1,6 +1,6 @@
 /** The test data for a kind. */
 import type { expect } from "bun:test";
-import { groupVersion, type KubeObject, type ResourceDefinition } from "../../../../src/api/index.ts";
+import { groupVersion, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type { Loose } from "../harness.ts";
 
 /** A description, a change that makes the valid object invalid, and the expected errors. */

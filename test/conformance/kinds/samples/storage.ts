@@ -1,10 +1,10 @@
 import { expect } from "bun:test";
-import { csiDrivers } from "../../../../src/api/kinds/storage/v1/csidriver.ts";
-import { csiNodes } from "../../../../src/api/kinds/storage/v1/csinode.ts";
-import { csiStorageCapacities } from "../../../../src/api/kinds/storage/v1/csistoragecapacity.ts";
-import { storageClasses } from "../../../../src/api/kinds/storage/v1/storageclass.ts";
-import { volumeAttachments } from "../../../../src/api/kinds/storage/v1/volumeattachment.ts";
-import { volumeAttributesClasses } from "../../../../src/api/kinds/storage/v1/volumeattributesclass.ts";
+import { csiDrivers } from "#api/kinds/storage/v1/csidriver.ts";
+import { csiNodes } from "#api/kinds/storage/v1/csinode.ts";
+import { csiStorageCapacities } from "#api/kinds/storage/v1/csistoragecapacity.ts";
+import { storageClasses } from "#api/kinds/storage/v1/storageclass.ts";
+import { volumeAttachments } from "#api/kinds/storage/v1/volumeattachment.ts";
+import { volumeAttributesClasses } from "#api/kinds/storage/v1/volumeattributesclass.ts";
 import type { KindSample } from "./sample.ts";
 
 const driver = "csi.example.com";

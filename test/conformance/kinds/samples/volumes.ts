@@ -1,5 +1,5 @@
-import { persistentVolumeClaims } from "../../../../src/api/kinds/core/v1/persistentvolumeclaim.ts";
-import { persistentVolumes } from "../../../../src/api/kinds/core/v1/persistentvolume.ts";
+import { persistentVolumeClaims } from "#api/kinds/core/v1/persistentvolumeclaim.ts";
+import { persistentVolumes } from "#api/kinds/core/v1/persistentvolume.ts";
 import type { KindSample } from "./sample.ts";
 
 const modes = '"ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"';

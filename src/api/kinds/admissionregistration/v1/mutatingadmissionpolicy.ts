@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateOneOf } from "../../../meta/checks.ts";
-import { invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateOneOf } from "#api/meta/checks.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { MutatingAdmissionPolicy, Mutation } from "../../../types/admissionregistration.v1.ts";
+import type { MutatingAdmissionPolicy, Mutation } from "#api/types/admissionregistration.v1.ts";
 import { defaultPolicy, paramKindText, validatePolicy } from "./policies.ts";
 import { reinvocationPolicies } from "./rules.ts";
 

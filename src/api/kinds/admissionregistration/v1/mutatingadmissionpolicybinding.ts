@@ -1,5 +1,5 @@
 import { defineResource } from "../../resource-definition.ts";
-import type { MutatingAdmissionPolicyBinding } from "../../../types/admissionregistration.v1.ts";
+import type { MutatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
 import { defaultPolicyBinding, policyBindingColumns, validatePolicyBinding } from "./policies.ts";
 
 export const mutatingAdmissionPolicyBindings = defineResource<MutatingAdmissionPolicyBinding>({

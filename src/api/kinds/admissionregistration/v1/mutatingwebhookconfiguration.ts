@@ -1,6 +1,6 @@
-import { validateOptionalOneOf } from "../../../meta/checks.ts";
+import { validateOptionalOneOf } from "#api/meta/checks.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { MutatingWebhookConfiguration } from "../../../types/admissionregistration.v1.ts";
+import type { MutatingWebhookConfiguration } from "#api/types/admissionregistration.v1.ts";
 import { reinvocationPolicies } from "./rules.ts";
 import { defaultWebhook, validateWebhooks, webhookColumns } from "./webhooks.ts";
 

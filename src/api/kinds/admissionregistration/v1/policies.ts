@@ -3,13 +3,13 @@
  * with `api/policies`.
  */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { invalidEach } from "../../../meta/checks.ts";
-import { formatLabelSelector, validateLabelSelector } from "../../../meta/labels.ts";
-import { checkDns1035Label, checkDns1123Subdomain, checkPathSegment } from "../../../meta/names.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { invalidEach } from "#api/meta/checks.ts";
+import { formatLabelSelector, validateLabelSelector } from "#api/meta/labels.ts";
+import { checkDns1035Label, checkDns1123Subdomain, checkPathSegment } from "#api/meta/names.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type { TableColumn } from "../../resource-definition.ts";
 import type {
   MatchCondition,
@@ -17,7 +17,7 @@ import type {
   ParamKind,
   ParamRef,
   Variable,
-} from "../../../types/admissionregistration.v1.ts";
+} from "#api/types/admissionregistration.v1.ts";
 import { defaultMatchResources, failurePolicies, validateMatchConditions, validateMatchResources } from "./rules.ts";
 
 interface PolicySpec {

@@ -1,16 +1,16 @@
 /** Defaults and rules for the fields that select requests. Webhooks and policies share them. */
-import { repeatsIn } from "../../../../lib/base/index.ts";
-import { validateOptionalOneOf, validateQualifiedName } from "../../../meta/checks.ts";
-import { validateLabelSelector } from "../../../meta/labels.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
-import { duplicate, invalidValue, notSupported, required, tooMany } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { repeatsIn } from "#lib/base/index.ts";
+import { validateOptionalOneOf, validateQualifiedName } from "#api/meta/checks.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
+import { duplicate, invalidValue, notSupported, required, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   MatchCondition,
   MatchResources,
   NamedRuleWithOperations,
   RuleWithOperations,
-} from "../../../types/admissionregistration.v1.ts";
+} from "#api/types/admissionregistration.v1.ts";
 
 export const failurePolicies = ["Fail", "Ignore"];
 export const matchPolicies = ["Equivalent", "Exact"];

@@ -1,16 +1,16 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateQualifiedName } from "../../../meta/checks.ts";
-import { duplicate, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
+import { validateQualifiedName } from "#api/meta/checks.ts";
+import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   AuditAnnotation,
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicySpec,
   Validation,
-} from "../../../types/admissionregistration.v1.ts";
+} from "#api/types/admissionregistration.v1.ts";
 import { defaultPolicy, paramKindText, validatePolicy } from "./policies.ts";
 
 const auditAnnotationsMax = 20;

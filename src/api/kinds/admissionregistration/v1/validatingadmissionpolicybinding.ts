@@ -1,8 +1,8 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
-import { duplicate, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { repeatsIn } from "#lib/base/index.ts";
+import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ValidatingAdmissionPolicyBinding } from "../../../types/admissionregistration.v1.ts";
+import type { ValidatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
 import { defaultPolicyBinding, policyBindingColumns, validatePolicyBinding } from "./policies.ts";
 
 export const validatingAdmissionPolicyBindings = defineResource<ValidatingAdmissionPolicyBinding>({

@@ -1,5 +1,5 @@
 import { defineResource } from "../../resource-definition.ts";
-import type { ValidatingWebhookConfiguration } from "../../../types/admissionregistration.v1.ts";
+import type { ValidatingWebhookConfiguration } from "#api/types/admissionregistration.v1.ts";
 import { defaultWebhook, validateWebhooks, webhookColumns } from "./webhooks.ts";
 
 export const validatingWebhookConfigurations = defineResource<ValidatingWebhookConfiguration>({

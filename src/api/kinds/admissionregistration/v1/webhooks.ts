@@ -1,15 +1,15 @@
 /** Defaults and rules for validating and mutating webhooks. */
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
-import { validateOptionalOneOf } from "../../../meta/checks.ts";
-import { validateLabelSelector } from "../../../meta/labels.ts";
-import { checkDns1035Label, checkDns1123Subdomain } from "../../../meta/names.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { duplicate, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateWebhookClient } from "../../../meta/validate-webhook.ts";
+import { validateOptionalOneOf } from "#api/meta/checks.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { checkDns1035Label, checkDns1123Subdomain } from "#api/meta/names.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateWebhookClient } from "#api/meta/validate-webhook.ts";
 import type { TableColumn } from "../../resource-definition.ts";
-import type { MutatingWebhook, ValidatingWebhook } from "../../../types/admissionregistration.v1.ts";
+import type { MutatingWebhook, ValidatingWebhook } from "#api/types/admissionregistration.v1.ts";
 import { defaultRules, failurePolicies, matchPolicies, validateMatchConditions, validateRules } from "./rules.ts";
 
 const timeoutSecondsMax = 30;

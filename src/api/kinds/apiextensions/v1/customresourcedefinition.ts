@@ -4,7 +4,7 @@
  */
 import { createdAtColumn, nameColumn } from "../../columns.ts";
 import { defineResource, keepField, statusSubresource } from "../../resource-definition.ts";
-import type { CustomResourceDefinition, CustomResourceDefinitionSpec } from "../../../types/apiextensions.v1.ts";
+import type { CustomResourceDefinition, CustomResourceDefinitionSpec } from "#api/types/apiextensions.v1.ts";
 
 export const customResourceDefinitions = defineResource<CustomResourceDefinition>({
   group: "apiextensions.k8s.io",

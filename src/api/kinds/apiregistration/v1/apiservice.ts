@@ -1,13 +1,13 @@
 /** Group versions of the API, and the Service that serves each. Without a Service, this API server serves it. */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain, validateRequired } from "../../../meta/checks.ts";
-import { findCondition } from "../../../meta/conditions.ts";
-import { checkDns1035Label, checkPathSegment, checkPortNumber } from "../../../meta/names.ts";
-import { invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatTime } from "../../../meta/time.ts";
+import { invalidEach, validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
+import { findCondition } from "#api/meta/conditions.ts";
+import { checkDns1035Label, checkPathSegment, checkPortNumber } from "#api/meta/names.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatTime } from "#api/meta/time.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
-import type { APIService, APIServiceSpec, ServiceReference } from "../../../types/apiregistration.v1.ts";
+import type { APIService, APIServiceSpec, ServiceReference } from "#api/types/apiregistration.v1.ts";
 
 const groupPriorityMax = 20_000;
 const versionPriorityMax = 1000;

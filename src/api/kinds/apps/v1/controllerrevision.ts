@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
-import { controllerOf } from "../../../meta/owners.ts";
-import { required } from "../../../meta/status.ts";
-import { validateImmutable, validateNonnegative } from "../../../meta/validate-meta.ts";
+import { controllerOf } from "#api/meta/owners.ts";
+import { required } from "#api/meta/status.ts";
+import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ControllerRevision } from "../../../types/apps.v1.ts";
+import type { ControllerRevision } from "#api/types/apps.v1.ts";
 
 export const controllerRevisions = defineResource<ControllerRevision>({
   group: "apps",

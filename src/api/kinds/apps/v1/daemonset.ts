@@ -1,10 +1,10 @@
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent, validateCounts } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { isZeroCount } from "../../../meta/intstr.ts";
-import { formatSelector, selectorFromLabels } from "../../../meta/labels.ts";
-import { invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateAtMostAll, validateCountOrPercent, validateCounts } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { isZeroCount } from "#api/meta/intstr.ts";
+import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
 import type {
   DaemonSet,
@@ -12,12 +12,12 @@ import type {
   DaemonSetStatus,
   DaemonSetUpdateStrategy,
   RollingUpdateDaemonSet,
-} from "../../../types/apps.v1.ts";
+} from "#api/types/apps.v1.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { templateWarnings } from "../../core/v1/pod/warnings.ts";
 import { comparableSelector, templateColumns, validateCollisionCount, validateNonEmptySelector } from "./replicas.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 
 /** Counts changes of the template. Deprecated, but upstream still sets it on every DaemonSet. */
 const generationAnnotation = "deprecated.daemonset.template.generation";

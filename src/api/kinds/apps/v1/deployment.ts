@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent } from "../../../meta/checks.ts";
-import { isZeroCount } from "../../../meta/intstr.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable, validateNonnegative } from "../../../meta/validate-meta.ts";
+import { validateAtMostAll, validateCountOrPercent } from "#api/meta/checks.ts";
+import { isZeroCount } from "#api/meta/intstr.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
 import {
   defineResource,
   keepField,
@@ -11,12 +11,7 @@ import {
   statusSubresource,
   initialStatus,
 } from "../../resource-definition.ts";
-import type {
-  Deployment,
-  DeploymentSpec,
-  DeploymentStrategy,
-  RollingUpdateDeployment,
-} from "../../../types/apps.v1.ts";
+import type { Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment } from "#api/types/apps.v1.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";

@@ -1,15 +1,15 @@
 /** Rules and columns that Deployments, ReplicaSets, StatefulSets and DaemonSets share. */
 import { textColumn } from "../../columns.ts";
-import { invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatLabelSelector, selectorFromLabelSelector, validateLabelSelector } from "../../../meta/labels.ts";
-import type { Selector } from "../../../meta/labels.ts";
-import { validateNonnegative } from "../../../meta/validate-meta.ts";
+import { invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatLabelSelector, selectorFromLabelSelector, validateLabelSelector } from "#api/meta/labels.ts";
+import type { Selector } from "#api/meta/labels.ts";
+import { validateNonnegative } from "#api/meta/validate-meta.ts";
 import { statusVerbs } from "../../resource-definition.ts";
 import type { Subresource, TableColumn } from "../../resource-definition.ts";
-import type { LabelSelector } from "../../../types/meta.v1.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { containersColumn, imagesColumn } from "../../core/v1/pod/template-columns.ts";
-import type { PodTemplateSpec } from "../../../types/core.v1.ts";
+import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 
 export const scaleSubresource: Subresource = {
   name: "scale",

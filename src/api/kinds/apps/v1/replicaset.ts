@@ -1,8 +1,8 @@
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable, validateNonnegative } from "../../../meta/validate-meta.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { ReplicaSet, ReplicaSetSpec } from "../../../types/apps.v1.ts";
+import type { ReplicaSet, ReplicaSetSpec } from "#api/types/apps.v1.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";

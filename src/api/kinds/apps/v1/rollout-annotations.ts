@@ -1,7 +1,7 @@
 /** The annotations with which a Deployment asks for protected roll-outs (docs/rollouts.md). */
-import { parseDuration } from "../../../../lib/base/index.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { type FieldError, invalidValue } from "../../../meta/status.ts";
+import { parseDuration } from "#lib/base/index.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { type FieldError, invalidValue } from "#api/meta/status.ts";
 
 export interface RolloutGuard {
   /** The shares of the requests that a new version gets, one after the other. Empty: no canary. */

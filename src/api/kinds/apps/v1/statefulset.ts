@@ -1,19 +1,19 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateAtMostAll, validateCountOrPercent, validateCounts, validateOneOf } from "../../../meta/checks.ts";
-import { invalidEach } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { isZeroCount } from "../../../meta/intstr.ts";
-import { checkDns1123Label } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateAtMostAll, validateCountOrPercent, validateCounts, validateOneOf } from "#api/meta/checks.ts";
+import { invalidEach } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { isZeroCount } from "#api/meta/intstr.ts";
+import { checkDns1123Label } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   RollingUpdateStatefulSetStrategy,
   StatefulSet,
   StatefulSetSpec,
   StatefulSetUpdateStrategy,
-} from "../../../types/apps.v1.ts";
-import type { PersistentVolumeClaim, PodTemplateSpec, Volume } from "../../../types/core.v1.ts";
+} from "#api/types/apps.v1.ts";
+import type { PersistentVolumeClaim, PodTemplateSpec, Volume } from "#api/types/core.v1.ts";
 import { validateClaimSpec } from "../../core/v1/claim.ts";
 import { defaultClaim } from "../../core/v1/persistentvolumeclaim.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, minute } from "../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, ago, minute } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { deployments } from "./deployment.ts";
 import { replicaSets } from "./replicaset.ts";
 

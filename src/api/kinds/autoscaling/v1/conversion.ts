@@ -2,9 +2,9 @@
  * Converts HorizontalPodAutoscalers between autoscaling/v1 and v2. They are stored as v2. Annotations hold what v1 has
  * no fields for.
  */
-import type { KubeObject } from "../../../meta/object.ts";
-import type * as v1 from "../../../types/autoscaling.v1.ts";
-import type * as v2 from "../../../types/autoscaling.v2.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import type * as v1 from "#api/types/autoscaling.v1.ts";
+import type * as v2 from "#api/types/autoscaling.v2.ts";
 import { cpuMetric, defaultSpec } from "../v2/horizontalpodautoscaler.ts";
 
 const annotations = {

@@ -1,7 +1,7 @@
 /** The old version of HorizontalPodAutoscaler, which has fields for CPU only. Annotations hold the rest. */
-import { validateCounts } from "../../../meta/checks.ts";
+import { validateCounts } from "#api/meta/checks.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { HorizontalPodAutoscaler } from "../../../types/autoscaling.v1.ts";
+import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v1.ts";
 import { horizontalPodAutoscalers } from "../v2/horizontalpodautoscaler.ts";
 import { validateAutoscalerSpec } from "../v2/validate.ts";
 import { fromV2, toV2 } from "./conversion.ts";

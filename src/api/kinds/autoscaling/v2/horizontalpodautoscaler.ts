@@ -1,5 +1,5 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateCounts } from "../../../meta/checks.ts";
+import { validateCounts } from "#api/meta/checks.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   HorizontalPodAutoscaler,
@@ -7,7 +7,7 @@ import type {
   HorizontalPodAutoscalerSpec,
   MetricSpec,
   MetricStatus,
-} from "../../../types/autoscaling.v2.ts";
+} from "#api/types/autoscaling.v2.ts";
 import { sourceField, validateAutoscalerSpec } from "./validate.ts";
 
 export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>({

@@ -1,8 +1,8 @@
 /** The rules for HorizontalPodAutoscalers. Those of v1 are converted first. */
-import { validateDns1123Label, validateRequiredSegment } from "../../../meta/checks.ts";
-import { tryParseQuantity } from "../../../meta/quantity.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateDns1123Label, validateRequiredSegment } from "#api/meta/checks.ts";
+import { tryParseQuantity } from "#api/meta/quantity.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   CrossVersionObjectReference,
   HorizontalPodAutoscalerSpec,
@@ -10,7 +10,7 @@ import type {
   HPAScalingRules,
   MetricSpec,
   MetricTarget,
-} from "../../../types/autoscaling.v2.ts";
+} from "#api/types/autoscaling.v2.ts";
 import { validateContainerResourceName } from "../../core/v1/pod/resources.ts";
 
 const periodSecondsMax = 1800;

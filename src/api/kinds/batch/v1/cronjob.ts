@@ -1,10 +1,10 @@
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
-import { validateCounts, validateOneOf } from "../../../meta/checks.ts";
-import { invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatAge } from "../../../meta/time.ts";
+import { validateCounts, validateOneOf } from "#api/meta/checks.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatAge } from "#api/meta/time.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { CronJob, CronJobSpec, JobSpec, JobTemplateSpec } from "../../../types/batch.v1.ts";
+import type { CronJob, CronJobSpec, JobSpec, JobTemplateSpec } from "#api/types/batch.v1.ts";
 import { templateColumns } from "../../apps/v1/replicas.ts";
 import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";

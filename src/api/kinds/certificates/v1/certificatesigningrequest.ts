@@ -3,12 +3,12 @@
  * signers through `status`.
  */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { formatHumanDuration } from "../../../meta/time.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { formatHumanDuration } from "#api/meta/time.ts";
 import { defineResource, keepField, statusSubresource, statusVerbs } from "../../resource-definition.ts";
 import type { StrategyContext } from "../../resource-definition.ts";
-import type { CertificateSigningRequest } from "../../../types/certificates.v1.ts";
+import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { isApproval, keepConditions, setConditionTimes } from "./conditions.ts";
 import { validateRequest, validateRequestUpdate } from "./validate.ts";
 

@@ -1,8 +1,8 @@
 /** Trust anchors that every ServiceAccount can read and pods can mount (KEP-3257). */
-import { byteLength, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { type FieldError, invalidValue, tooLong } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
-import type { ClusterTrustBundle } from "../../../types/certificates.v1.ts";
+import { byteLength, checkDns1123Subdomain } from "#api/meta/names.ts";
+import { type FieldError, invalidValue, tooLong } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
+import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
 import { nameColumn, orNone, textColumn } from "../../columns.ts";
 import { defineResource } from "../../resource-definition.ts";
 import { readPem } from "./pem.ts";

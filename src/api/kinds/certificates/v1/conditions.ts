@@ -1,5 +1,5 @@
-import { formatTime } from "../../../meta/time.ts";
-import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "../../../types/certificates.v1.ts";
+import { formatTime } from "#api/meta/time.ts";
+import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "#api/types/certificates.v1.ts";
 
 export function isApproval({ type }: CertificateSigningRequestCondition): boolean {
   return type === "Approved" || type === "Denied";

@@ -2,15 +2,15 @@
  * A kubelet's request for the certificate of a pod (KEP-4317). A signer answers once, through `status`. The admission
  * plugin PodCertificateChecks has the rules that need a signature check, the time or the user.
  */
-import { validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { type FieldError, invalidValue, notSupported, required, tooLong } from "../../../meta/status.ts";
-import { parseTime } from "../../../meta/time.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
-import type { PodCertificateRequest, PodCertificateRequestSpec } from "../../../types/certificates.v1.ts";
-import type { Condition } from "../../../types/meta.v1.ts";
+import { validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { type FieldError, invalidValue, notSupported, required, tooLong } from "#api/meta/status.ts";
+import { parseTime } from "#api/meta/time.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
+import type { PodCertificateRequest, PodCertificateRequestSpec } from "#api/types/certificates.v1.ts";
+import type { Condition } from "#api/types/meta.v1.ts";
 import { nameColumn, orNone, textColumn } from "../../columns.ts";
 import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
 import { isRequest, readPem } from "./pem.ts";

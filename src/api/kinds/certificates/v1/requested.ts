@@ -1,6 +1,6 @@
 /** Reads the names for which a certificate request (PKCS#10, RFC 2986) wants a certificate. */
 import { pemBlocks } from "./pem.ts";
-import { formatIpBytes } from "../../../../lib/base/index.ts";
+import { formatIpBytes } from "#lib/base/index.ts";
 import { children, latin1, readElements, type Element } from "./der.ts";
 
 export interface RequestedCertificate {

@@ -1,8 +1,8 @@
 /** The rules for names of signers, and for what a pod may ask of a signer. */
-import { validateDomainPrefixedPath } from "../../../meta/checks.ts";
-import { checkDns1123Label, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { type FieldError, invalidValue, required, tooLong } from "../../../meta/status.ts";
-import { validateAnnotations } from "../../../meta/validate-meta.ts";
+import { validateDomainPrefixedPath } from "#api/meta/checks.ts";
+import { checkDns1123Label, checkDns1123Subdomain } from "#api/meta/names.ts";
+import { type FieldError, invalidValue, required, tooLong } from "#api/meta/status.ts";
+import { validateAnnotations } from "#api/meta/validate-meta.ts";
 
 const domainLengthMax = 253;
 const hourSeconds = 3600;

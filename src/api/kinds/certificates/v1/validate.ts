@@ -1,13 +1,13 @@
-import { firstIndexes, repeatsIn } from "../../../../lib/base/index.ts";
-import { describeDifferences, semanticallyEqual } from "../../../meta/equality.ts";
-import { duplicate, forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { firstIndexes, repeatsIn } from "#lib/base/index.ts";
+import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
+import { duplicate, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   CertificateSigningRequest,
   CertificateSigningRequestCondition,
   CertificateSigningRequestSpec,
   KeyUsage,
-} from "../../../types/certificates.v1.ts";
+} from "#api/types/certificates.v1.ts";
 import { isApproval } from "./conditions.ts";
 import { validateSignerName } from "./signer.ts";
 import { pemBlocks, requestProblem } from "./pem.ts";

@@ -1,5 +1,5 @@
 /** Reads the facts of certificates (RFC 5280) and public keys that validation needs. Verifies no signature. */
-import { parseTime } from "../../../meta/time.ts";
+import { parseTime } from "#api/meta/time.ts";
 import { children, type Element, latin1, readElements } from "./der.ts";
 
 export interface CertificateContent {

@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { checkQualifiedName } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { checkQualifiedName } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { Lease } from "../../../types/coordination.v1.ts";
+import type { Lease } from "#api/types/coordination.v1.ts";
 
 export const leases = defineResource<Lease>({
   group: "coordination.k8s.io",

@@ -1,7 +1,7 @@
 /** The rule for addresses of endpoints: no loopback or link-local address, which means another machine on each node. */
-import { formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "../../../../lib/base/index.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "#lib/base/index.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 
 const blocks = (...texts: readonly string[]): Cidr[] => texts.map(parseCidr).filter((each) => each !== undefined);
 

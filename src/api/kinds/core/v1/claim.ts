@@ -2,14 +2,14 @@
  * Defaults and rules for the spec of PersistentVolumeClaims. StatefulSets and ephemeral volumes of pods contain such
  * specs too.
  */
-import { invalidEach, validateDns1123Label, validateDns1123Subdomain, validateRequired } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { validateLabelSelector } from "../../../meta/labels.ts";
-import { checkDns1123Subdomain } from "../../../meta/names.ts";
-import { tryParseQuantity } from "../../../meta/quantity.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import type { PersistentVolumeClaimSpec, TypedObjectReference } from "../../../types/core.v1.ts";
+import { invalidEach, validateDns1123Label, validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { checkDns1123Subdomain } from "#api/meta/names.ts";
+import { tryParseQuantity } from "#api/meta/quantity.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { PersistentVolumeClaimSpec, TypedObjectReference } from "#api/types/core.v1.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 
 const accessModes = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];

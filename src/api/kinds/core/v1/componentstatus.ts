@@ -1,7 +1,7 @@
 /** Deprecated, and never stored. The API server makes them from health checks. */
 import { nameColumn, textColumn } from "../../columns.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ComponentStatus } from "../../../types/core.v1.ts";
+import type { ComponentStatus } from "#api/types/core.v1.ts";
 
 export const componentStatuses = defineResource<ComponentStatus>({
   group: "",

@@ -1,8 +1,8 @@
 /** Rules that ConfigMaps and Secrets share: keys are file names, the size is limited, `immutable` forbids changes. */
-import { checkConfigMapKey } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
+import { checkConfigMapKey } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
 
 /** Limit for all values together, in bytes. */
 export const dataSizeMax = 1024 * 1024;

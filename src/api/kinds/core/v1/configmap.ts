@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { invalidValue, tooLong } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { invalidValue, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ConfigMap } from "../../../types/core.v1.ts";
+import type { ConfigMap } from "#api/types/core.v1.ts";
 import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateFrozen } from "./config-data.ts";
 
 export const configMaps = defineResource<ConfigMap>({

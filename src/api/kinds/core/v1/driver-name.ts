@@ -1,6 +1,6 @@
 /** The rule for names of CSI and DRA drivers. */
-import { byteLength, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { type FieldError, invalidValue, required, tooLong } from "../../../meta/status.ts";
+import { byteLength, checkDns1123Subdomain } from "#api/meta/names.ts";
+import { type FieldError, invalidValue, required, tooLong } from "#api/meta/status.ts";
 
 const driverNameLengthMax = 63;
 

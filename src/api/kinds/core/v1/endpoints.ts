@@ -1,4 +1,4 @@
-import { isIp, joinHostPort } from "../../../../lib/base/index.ts";
+import { isIp, joinHostPort } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import {
   validateDns1123Label,
@@ -7,11 +7,11 @@ import {
   validateOneOf,
   validatePortNumber,
   validateQualifiedName,
-} from "../../../meta/checks.ts";
-import { required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+} from "#api/meta/checks.ts";
+import { required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { EndpointAddress, EndpointPort, Endpoints } from "../../../types/core.v1.ts";
+import type { EndpointAddress, EndpointPort, Endpoints } from "#api/types/core.v1.ts";
 import { validateNonSpecialIp } from "./addresses.ts";
 
 export const endpoints = defineResource<Endpoints>({

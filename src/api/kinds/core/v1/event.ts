@@ -1,14 +1,14 @@
 /** Events in the core group. events.k8s.io/v1 has the same stored objects with other names for some fields. */
 import { nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { checkQualifiedName, byteLength } from "../../../meta/names.ts";
-import { invalidEach, validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatAge } from "../../../meta/time.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
+import { checkQualifiedName, byteLength } from "#api/meta/names.ts";
+import { invalidEach, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatAge } from "#api/meta/time.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { TableColumn } from "../../resource-definition.ts";
-import type { Event } from "../../../types/core.v1.ts";
+import type { Event } from "#api/types/core.v1.ts";
 
 export const events = defineResource<Event>({
   group: "",

@@ -1,11 +1,11 @@
 import { createdAtColumn, nameColumn } from "../../columns.ts";
-import { validateQualifiedName } from "../../../meta/checks.ts";
-import { compareQuantities, formatQuantity, quantityMilliValue, tryParseQuantity } from "../../../meta/quantity.ts";
-import type { Quantity } from "../../../meta/quantity.ts";
-import { duplicate, forbiddenField, invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateQualifiedName } from "#api/meta/checks.ts";
+import { compareQuantities, formatQuantity, quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
+import type { Quantity } from "#api/meta/quantity.ts";
+import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { LimitRange, LimitRangeItem } from "../../../types/core.v1.ts";
+import type { LimitRange, LimitRangeItem } from "#api/types/core.v1.ts";
 import {
   isOvercommitAllowed,
   normalizeResourceList,

@@ -1,11 +1,11 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { checkDns1123Label } from "../../../meta/names.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateFinalizerName } from "../../../meta/validate-meta.ts";
+import { checkDns1123Label } from "#api/meta/names.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateFinalizerName } from "#api/meta/validate-meta.ts";
 import { defineResource, statusSubresource, separateStatus } from "../../resource-definition.ts";
-import type { Namespace } from "../../../types/core.v1.ts";
+import type { Namespace } from "#api/types/core.v1.ts";
 
 const nameLabel = "kubernetes.io/metadata.name";
 /** The namespace controller removes this finalizer when all objects in the namespace are deleted. */

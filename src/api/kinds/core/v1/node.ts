@@ -1,14 +1,14 @@
-import { parseCidr, repeatsIn } from "../../../../lib/base/index.ts";
-import { validateCidr } from "../../../meta/checks.ts";
+import { parseCidr, repeatsIn } from "#lib/base/index.ts";
+import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
-import { findCondition } from "../../../meta/conditions.ts";
-import { validateLabelName } from "../../../meta/labels.ts";
-import { checkLabelValue } from "../../../meta/names.ts";
-import { validateOneOf } from "../../../meta/checks.ts";
-import { duplicate, forbiddenField, invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { findCondition } from "#api/meta/conditions.ts";
+import { validateLabelName } from "#api/meta/labels.ts";
+import { checkLabelValue } from "#api/meta/names.ts";
+import { validateOneOf } from "#api/meta/checks.ts";
+import { duplicate, forbiddenField, invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, proxySubresource, statusSubresource, separateStatus } from "../../resource-definition.ts";
-import type { Node, NodeSpec, Taint } from "../../../types/core.v1.ts";
+import type { Node, NodeSpec, Taint } from "#api/types/core.v1.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 import { taintEffects } from "./pod/validate-scheduling.ts";
 

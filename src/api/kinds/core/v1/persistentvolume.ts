@@ -1,10 +1,10 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateRequired } from "../../../meta/checks.ts";
-import { describeDifferences, semanticallyEqual } from "../../../meta/equality.ts";
-import { forbiddenField, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatTime } from "../../../meta/time.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateRequired } from "#api/meta/checks.ts";
+import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
+import { forbiddenField, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatTime } from "#api/meta/time.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
 import type {
   CSIPersistentVolumeSource,
@@ -14,7 +14,7 @@ import type {
   PersistentVolumeSpec,
   VolumeNodeAffinity,
   VolumeSource,
-} from "../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import {
   accessModesText,
   classNameOf,

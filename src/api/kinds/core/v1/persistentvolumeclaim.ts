@@ -1,12 +1,12 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { describeDifferences, semanticallyEqual } from "../../../meta/equality.ts";
-import { compareQuantities, tryParseQuantity, zeroQuantity } from "../../../meta/quantity.ts";
-import type { Quantity } from "../../../meta/quantity.ts";
-import { forbiddenField, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
+import { compareQuantities, tryParseQuantity, zeroQuantity } from "#api/meta/quantity.ts";
+import type { Quantity } from "#api/meta/quantity.ts";
+import { forbiddenField, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
-import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from "../../../types/core.v1.ts";
+import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from "#api/types/core.v1.ts";
 import { accessModesText, classNameOf, defaultClaimSpec, validateClaimSpec } from "./claim.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 

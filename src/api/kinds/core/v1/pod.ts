@@ -1,8 +1,8 @@
 /** Pods. The folder `pod/` has the defaults and rules; this file says which apply to which request. */
-import { setCondition } from "../../../meta/conditions.ts";
-import { forbiddenField } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatTime } from "../../../meta/time.ts";
+import { setCondition } from "#api/meta/conditions.ts";
+import { forbiddenField } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatTime } from "#api/meta/time.ts";
 import {
   defineResource,
   proxySubresource,
@@ -11,7 +11,7 @@ import {
   keepField,
 } from "../../resource-definition.ts";
 import type { StrategyContext } from "../../resource-definition.ts";
-import type { Pod, PodCondition, PodSpec, PodStatus } from "../../../types/core.v1.ts";
+import type { Pod, PodCondition, PodSpec, PodStatus } from "#api/types/core.v1.ts";
 import { validatePodAnnotations } from "./pod/annotations.ts";
 import { podColumns } from "./pod/columns.ts";
 import { defaultPod } from "./pod/defaults.ts";

@@ -1,7 +1,7 @@
 import { nameColumn, orNone, textColumn } from "../../columns.ts";
-import { formatSelector, selectorFromLabels } from "../../../meta/labels.ts";
+import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { PodTemplate } from "../../../types/core.v1.ts";
+import type { PodTemplate } from "#api/types/core.v1.ts";
 import { containersColumn, imagesColumn } from "./pod/template-columns.ts";
 import { defaultPodTemplate } from "./pod/defaults.ts";
 import { validatePodTemplate } from "./pod/template.ts";

@@ -1,10 +1,10 @@
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
-import { validateCounts } from "../../../meta/checks.ts";
-import { formatSelector, selectorFromLabels } from "../../../meta/labels.ts";
-import { required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateCounts } from "#api/meta/checks.ts";
+import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
+import { required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { ReplicationController, ReplicationControllerSpec } from "../../../types/core.v1.ts";
+import type { ReplicationController, ReplicationControllerSpec } from "#api/types/core.v1.ts";
 import { scaleSubresource, validateReplicaCounts } from "../../apps/v1/replicas.ts";
 import { defaultPodTemplate } from "./pod/defaults.ts";
 import { validateReplicatedTemplate } from "./pod/template.ts";

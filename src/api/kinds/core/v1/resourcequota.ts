@@ -1,11 +1,11 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateQualifiedName } from "../../../meta/checks.ts";
-import { quantityMilliValue, tryParseQuantity } from "../../../meta/quantity.ts";
-import { invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateQualifiedName } from "#api/meta/checks.ts";
+import { quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
+import { invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "../../../types/core.v1.ts";
+import type { ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";
 import { countedObjects, normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 
 export const resourceQuotas = defineResource<ResourceQuota>({

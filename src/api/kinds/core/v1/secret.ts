@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { invalidValue, required, tooLong } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { invalidValue, required, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { Secret } from "../../../types/core.v1.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import { base64Size, dataSizeMax, validateBase64, validateDataKeys, validateFrozen } from "./config-data.ts";
 
 export const secrets = defineResource<Secret>({

@@ -1,9 +1,9 @@
 /** Services. The API server allocates cluster IPs and node ports. */
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
-import { formatSelector, selectorFromLabels } from "../../../meta/labels.ts";
-import { checkDns1123Label } from "../../../meta/names.ts";
+import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
+import { checkDns1123Label } from "#api/meta/names.ts";
 import { defineResource, proxySubresource, statusSubresource } from "../../resource-definition.ts";
-import type { Service, ServicePort } from "../../../types/core.v1.ts";
+import type { Service, ServicePort } from "#api/types/core.v1.ts";
 import { defaultService } from "./service/defaults.ts";
 import { prepareServiceForCreate, prepareServiceForUpdate } from "./service/strategy.ts";
 import { validateService, validateServiceStatusUpdate, validateServiceUpdate } from "./service/validate.ts";

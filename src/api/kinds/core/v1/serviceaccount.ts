@@ -1,6 +1,6 @@
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ServiceAccount } from "../../../types/core.v1.ts";
+import type { ServiceAccount } from "#api/types/core.v1.ts";
 
 export const serviceAccounts = defineResource<ServiceAccount>({
   group: "",

@@ -1,7 +1,7 @@
 /** Tests for the simple kinds of core/v1, and for Lease. */
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, hour, nowMs } from "../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, ago, hour, nowMs } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { leases } from "../../coordination/v1/lease.ts";
 import { configMaps } from "./configmap.ts";
 import { endpoints } from "./endpoints.ts";

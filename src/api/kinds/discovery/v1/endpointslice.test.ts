@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { KindCheck, ago, minute } from "../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, ago, minute } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { endpointSlices } from "./endpointslice.ts";
 
 const check = new KindCheck(endpointSlices, {

@@ -1,4 +1,4 @@
-import { parseIp } from "../../../../lib/base/index.ts";
+import { parseIp } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import {
   invalidEach,
@@ -7,14 +7,14 @@ import {
   validateOneOf,
   validateQualifiedName,
   validateRequired,
-} from "../../../meta/checks.ts";
-import { validateLabels } from "../../../meta/labels.ts";
-import { checkDns1123Label, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { duplicate, invalidValue, required, tooMany } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+} from "#api/meta/checks.ts";
+import { validateLabels } from "#api/meta/labels.ts";
+import { checkDns1123Label, checkDns1123Subdomain } from "#api/meta/names.ts";
+import { duplicate, invalidValue, required, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { Endpoint, EndpointHints, EndpointPort, EndpointSlice } from "../../../types/discovery.v1.ts";
+import type { Endpoint, EndpointHints, EndpointPort, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { validateNonSpecialIp } from "../../core/v1/addresses.ts";
 
 export const endpointSlices = defineResource<EndpointSlice>({

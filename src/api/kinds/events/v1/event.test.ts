@@ -1,7 +1,7 @@
 /** Events in core/v1 and events.k8s.io/v1. */
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, minute } from "../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, ago, minute } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { events } from "../../core/v1/event.ts";
 import { newEvents } from "./event.ts";
 

@@ -1,14 +1,14 @@
 /** Events in the group events.k8s.io: the same stored objects as core/v1, with other field names and stricter rules. */
 import { eventColumns, eventFields, validateEvent } from "../../core/v1/event.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { TableColumn } from "../../resource-definition.ts";
-import type { Event as CoreEvent } from "../../../types/core.v1.ts";
-import type { Event } from "../../../types/events.v1.ts";
+import type { Event as CoreEvent } from "#api/types/core.v1.ts";
+import type { Event } from "#api/types/events.v1.ts";
 
 export const newEvents = defineResource<Event>({
   group: "events.k8s.io",

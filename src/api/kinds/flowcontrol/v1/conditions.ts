@@ -1,6 +1,6 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
-import { duplicate, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { repeatsIn } from "#lib/base/index.ts";
+import { duplicate, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 
 /** The rules for conditions of FlowSchemas and PriorityLevelConfigurations: types are required and unique. */
 export function validateFlowConditions(

@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Label, validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { findCondition } from "../../../meta/conditions.ts";
-import { checkDns1123Label, checkDns1123Subdomain } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { invalidEach, validateDns1123Label, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { findCondition } from "#api/meta/conditions.ts";
+import { checkDns1123Label, checkDns1123Subdomain } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   FlowSchema,
@@ -13,7 +13,7 @@ import type {
   ResourcePolicyRule,
   ServiceAccountSubject,
   Subject,
-} from "../../../types/flowcontrol.v1.ts";
+} from "#api/types/flowcontrol.v1.ts";
 import { validateFlowConditions } from "./conditions.ts";
 import { validateMandatoryFlow } from "./mandatory.ts";
 

@@ -2,14 +2,14 @@
  * The mandatory FlowSchemas and priority levels, which always exist and cannot be changed. `catch-all` takes requests
  * that match no other schema. `exempt` lets administrators in when all other levels are overloaded.
  */
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   FlowSchemaSpec,
   PolicyRulesWithSubjects,
   PriorityLevelConfigurationSpec,
-} from "../../../types/flowcontrol.v1.ts";
+} from "#api/types/flowcontrol.v1.ts";
 
 const everything: Omit<PolicyRulesWithSubjects, "subjects"> = {
   resourceRules: [{ verbs: ["*"], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"] }],

@@ -1,7 +1,7 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { checkRange } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { checkRange } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { TableColumn } from "../../resource-definition.ts";
 import type {
@@ -11,7 +11,7 @@ import type {
   PriorityLevelConfiguration,
   PriorityLevelConfigurationSpec,
   QueuingConfiguration,
-} from "../../../types/flowcontrol.v1.ts";
+} from "#api/types/flowcontrol.v1.ts";
 import { validateFlowConditions } from "./conditions.ts";
 import { validateMandatoryLevel } from "./mandatory.ts";
 

@@ -1,15 +1,15 @@
-import { isIp } from "../../../../lib/base/index.ts";
+import { isIp } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain, validateIp } from "../../../meta/checks.ts";
+import { invalidEach, validateDns1123Subdomain, validateIp } from "#api/meta/checks.ts";
 import {
   checkDns1123Label,
   checkDns1123Subdomain,
   checkPortName,
   checkPortNumber,
   checkWildcardSubdomain,
-} from "../../../meta/names.ts";
-import { invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+} from "#api/meta/names.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type {
   HTTPIngressPath,
@@ -20,7 +20,7 @@ import type {
   IngressSpec,
   IngressStatus,
   IngressTLS,
-} from "../../../types/networking.v1.ts";
+} from "#api/types/networking.v1.ts";
 import { validateTypedReference } from "./references.ts";
 
 /** The old way to name the IngressClass. */

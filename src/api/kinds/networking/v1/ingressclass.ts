@@ -1,11 +1,11 @@
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
-import { validateDns1123Label, validateDomainPrefixedPath } from "../../../meta/checks.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { forbiddenField, notSupported, required, tooLong } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateDns1123Label, validateDomainPrefixedPath } from "#api/meta/checks.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { forbiddenField, notSupported, required, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { IngressClass, IngressClassParametersReference } from "../../../types/networking.v1.ts";
+import type { IngressClass, IngressClassParametersReference } from "#api/types/networking.v1.ts";
 import { validateTypedReference } from "./references.ts";
 
 const controllerLengthMax = 250;

@@ -1,12 +1,12 @@
-import { formatIp, parseIp } from "../../../../lib/base/index.ts";
+import { formatIp, parseIp } from "#lib/base/index.ts";
 import { nameColumn, orNone, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain, validateRequiredSegment } from "../../../meta/checks.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
-import { required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { invalidEach, validateDns1123Subdomain, validateRequiredSegment } from "#api/meta/checks.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
+import { required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { IPAddress, ParentReference } from "../../../types/networking.v1.ts";
+import type { IPAddress, ParentReference } from "#api/types/networking.v1.ts";
 
 export const ipAddresses = defineResource<IPAddress>({
   group: "networking.k8s.io",

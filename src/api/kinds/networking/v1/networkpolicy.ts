@@ -1,11 +1,11 @@
-import { cidrContains, parseCidr } from "../../../../lib/base/index.ts";
-import { validateCidr } from "../../../meta/checks.ts";
+import { cidrContains, parseCidr } from "#lib/base/index.ts";
+import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateOptionalOneOf } from "../../../meta/checks.ts";
-import { formatLabelSelector, validateLabelSelector } from "../../../meta/labels.ts";
-import { checkPortName, checkPortNumber } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { invalidEach, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { formatLabelSelector, validateLabelSelector } from "#api/meta/labels.ts";
+import { checkPortName, checkPortNumber } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type {
   IPBlock,
@@ -13,7 +13,7 @@ import type {
   NetworkPolicyPeer,
   NetworkPolicyPort,
   NetworkPolicySpec,
-} from "../../../types/networking.v1.ts";
+} from "#api/types/networking.v1.ts";
 
 export const networkPolicies = defineResource<NetworkPolicy>({
   group: "networking.k8s.io",

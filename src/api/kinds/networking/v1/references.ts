@@ -1,6 +1,6 @@
-import { validateDns1123Subdomain, validateRequiredSegment } from "../../../meta/checks.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import type { TypedLocalObjectReference } from "../../../types/core.v1.ts";
+import { validateDns1123Subdomain, validateRequiredSegment } from "#api/meta/checks.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { TypedLocalObjectReference } from "#api/types/core.v1.ts";
 
 /** The rules for references to objects of any kind: Ingress backends and parameters of IngressClasses. */
 export function validateTypedReference(reference: Partial<TypedLocalObjectReference>, path: string): FieldError[] {

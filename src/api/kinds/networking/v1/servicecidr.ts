@@ -1,12 +1,12 @@
-import { parseCidr } from "../../../../lib/base/index.ts";
-import { validateCidr } from "../../../meta/checks.ts";
+import { parseCidr } from "#lib/base/index.ts";
+import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { ServiceCIDR } from "../../../types/networking.v1.ts";
+import type { ServiceCIDR } from "#api/types/networking.v1.ts";
 
 const path = "spec.cidrs";
 

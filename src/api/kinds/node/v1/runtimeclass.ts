@@ -1,14 +1,14 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateDns1123Label } from "../../../meta/checks.ts";
-import { canonicalJson } from "../../../meta/hash.ts";
-import { validateLabels } from "../../../meta/labels.ts";
-import { duplicate } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateDns1123Label } from "#api/meta/checks.ts";
+import { canonicalJson } from "#api/meta/hash.ts";
+import { validateLabels } from "#api/meta/labels.ts";
+import { duplicate } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { Toleration } from "../../../types/core.v1.ts";
-import type { RuntimeClass } from "../../../types/node.v1.ts";
+import type { Toleration } from "#api/types/core.v1.ts";
+import type { RuntimeClass } from "#api/types/node.v1.ts";
 import { normalizeResourceList, validateResources } from "../../core/v1/pod/resources.ts";
 import { validateTolerations } from "../../core/v1/pod/validate-scheduling.ts";
 

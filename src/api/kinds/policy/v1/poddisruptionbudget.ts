@@ -1,17 +1,12 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import {
-  validateAtMostAll,
-  validateCountOrPercent,
-  validateCounts,
-  validateOptionalOneOf,
-} from "../../../meta/checks.ts";
-import { validateLabelSelector } from "../../../meta/labels.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
+import { validateAtMostAll, validateCountOrPercent, validateCounts, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource, separateStatus, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "../../../types/policy.v1.ts";
+import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "#api/types/policy.v1.ts";
 
 export const podDisruptionBudgets = defineResource<PodDisruptionBudget>({
   group: "policy",

@@ -1,13 +1,13 @@
 /** Defaults, rules and columns of RoleBindings and ClusterRoleBindings. */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
-import type { KubeObject } from "../../../meta/object.ts";
-import { invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { invalidEach, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type { TableColumn } from "../../resource-definition.ts";
-import type { RoleRef, Subject } from "../../../types/rbac.v1.ts";
+import type { RoleRef, Subject } from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "./rules.ts";
 
 export interface AnyBinding extends KubeObject {

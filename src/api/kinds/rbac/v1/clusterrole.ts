@@ -1,10 +1,10 @@
 import { createdAtColumn, nameColumn } from "../../columns.ts";
-import { validateLabelSelector } from "../../../meta/labels.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
-import { required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
+import { required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { AggregationRule, ClusterRole } from "../../../types/rbac.v1.ts";
+import type { AggregationRule, ClusterRole } from "#api/types/rbac.v1.ts";
 import { rbacGroup, validateRules } from "./rules.ts";
 
 export const clusterRoles = defineResource<ClusterRole>({

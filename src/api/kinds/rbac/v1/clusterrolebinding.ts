@@ -1,6 +1,6 @@
-import { checkPathSegment } from "../../../meta/names.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ClusterRoleBinding } from "../../../types/rbac.v1.ts";
+import type { ClusterRoleBinding } from "#api/types/rbac.v1.ts";
 import { bindingColumns, defaultBinding, validateBinding, validateBindingUpdate } from "./bindings.ts";
 import { rbacGroup } from "./rules.ts";
 

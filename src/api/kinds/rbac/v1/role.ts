@@ -1,7 +1,7 @@
 import { createdAtColumn, nameColumn } from "../../columns.ts";
-import { checkPathSegment } from "../../../meta/names.ts";
+import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { Role } from "../../../types/rbac.v1.ts";
+import type { Role } from "#api/types/rbac.v1.ts";
 import { rbacGroup, validateRules } from "./rules.ts";
 
 export const roles = defineResource<Role>({

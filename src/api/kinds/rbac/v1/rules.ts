@@ -1,7 +1,7 @@
 /** The rules of Roles and ClusterRoles. */
-import { required, invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import type { PolicyRule } from "../../../types/rbac.v1.ts";
+import { required, invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { PolicyRule } from "#api/types/rbac.v1.ts";
 
 export const rbacGroup = "rbac.authorization.k8s.io";
 

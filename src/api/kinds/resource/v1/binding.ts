@@ -1,8 +1,8 @@
 /** The rules for binding conditions: a driver sets them on a claim, and a pod is bound only after that. */
-import { repeatsIn } from "../../../../lib/base/index.ts";
-import { validateQualifiedName } from "../../../meta/checks.ts";
-import { duplicate, invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { repeatsIn } from "#lib/base/index.ts";
+import { validateQualifiedName } from "#api/meta/checks.ts";
+import { duplicate, invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { validateItems } from "./names.ts";
 
 const conditionsMax = 4;

@@ -1,15 +1,9 @@
 /** The rules for request policies of shared devices: how much of the capacity one request may consume. */
-import {
-  addQuantities,
-  compareQuantities,
-  formatQuantity,
-  parseQuantity,
-  quantityValue,
-} from "../../../meta/quantity.ts";
-import type { Quantity } from "../../../meta/quantity.ts";
-import { forbiddenField, invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import type { CapacityRequestPolicy, CapacityRequestPolicyRange } from "../../../types/resource.v1.ts";
+import { addQuantities, compareQuantities, formatQuantity, parseQuantity, quantityValue } from "#api/meta/quantity.ts";
+import type { Quantity } from "#api/meta/quantity.ts";
+import { forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { CapacityRequestPolicy, CapacityRequestPolicyRange } from "#api/types/resource.v1.ts";
 import { validateSet } from "./names.ts";
 
 const valuesMax = 10;

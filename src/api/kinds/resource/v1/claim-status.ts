@@ -1,19 +1,19 @@
 /** The rules for the status of ResourceClaims: allocation, consumers and devices. */
-import { parseCidr } from "../../../../lib/base/index.ts";
+import { parseCidr } from "#lib/base/index.ts";
 import { validateNodeSelector } from "../../core/v1/pod/validate-scheduling.ts";
-import { validateOneOf, validateRequired } from "../../../meta/checks.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, tooLong, tooMany } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateOneOf, validateRequired } from "#api/meta/checks.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, tooLong, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import type {
   AllocatedDeviceStatus,
   AllocationResult,
   DeviceRequestAllocationResult,
   NetworkDeviceData,
   ResourceClaim,
-} from "../../../types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import { validateBindingConditions } from "./binding.ts";
 import { validateDeviceId, validateItems, validateSet } from "./names.ts";
 import {

@@ -1,9 +1,9 @@
 /** The rules for the devices of a ResourceSlice: attributes, capacity, counters and taints. */
-import { invalidEach, validateDns1123Label, validateOneOf, validateQualifiedName } from "../../../meta/checks.ts";
-import { byteLength, checkLabelValue } from "../../../meta/names.ts";
-import { forbiddenField, invalidValue, required, tooLong, tooMany } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import type { Device, DeviceAttribute, DeviceCounterConsumption, DeviceTaint } from "../../../types/resource.v1.ts";
+import { invalidEach, validateDns1123Label, validateOneOf, validateQualifiedName } from "#api/meta/checks.ts";
+import { byteLength, checkLabelValue } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, required, tooLong, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Device, DeviceAttribute, DeviceCounterConsumption, DeviceTaint } from "#api/types/resource.v1.ts";
 import { validateBindingConditions } from "./binding.ts";
 import { validateRequestPolicy } from "./capacity.ts";
 import { validateItems, validatePropertyName, validateSet } from "./names.ts";

@@ -1,9 +1,9 @@
 import { ageColumn, nameColumn } from "../../columns.ts";
-import { checkQualifiedName } from "../../../meta/names.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { checkQualifiedName } from "#api/meta/names.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { DeviceClass } from "../../../types/resource.v1.ts";
+import type { DeviceClass } from "#api/types/resource.v1.ts";
 import { validateItems } from "./names.ts";
 import { configMax, validateDeviceConfiguration, validateSelectors } from "./requests.ts";
 

@@ -1,9 +1,9 @@
 /** A taint that an administrator puts on devices, with the same effect as a taint of their driver (KEP-5055). */
-import { validateDns1123Label } from "../../../meta/checks.ts";
-import { type FieldError, tooMany } from "../../../meta/status.ts";
-import { formatAge, formatTime } from "../../../meta/time.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import type { DeviceTaint, DeviceTaintRule, DeviceTaintSelector } from "../../../types/resource.v1.ts";
+import { validateDns1123Label } from "#api/meta/checks.ts";
+import { type FieldError, tooMany } from "#api/meta/status.ts";
+import { formatAge, formatTime } from "#api/meta/time.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import type { DeviceTaint, DeviceTaintRule, DeviceTaintSelector } from "#api/types/resource.v1.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";

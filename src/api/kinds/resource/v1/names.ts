@@ -1,10 +1,10 @@
 /** The rules for names of drivers, pools, devices and their attributes, and for lists and sets. */
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
-import { validateDns1123Label, validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { duplicate, invalidValue, required, tooLong, tooMany } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateDns1123Label, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { duplicate, invalidValue, required, tooLong, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 
 const poolNameBytesMax = 253;
 const identifierBytesMax = 32;

@@ -1,9 +1,9 @@
 /** Defaults and rules for the spec that ResourceClaims and ResourceClaimTemplates share. */
-import { validateDns1123Label, validateDns1123Subdomain, validateQualifiedName } from "../../../meta/checks.ts";
-import { invalidEach, validateOneOf, validateOptionalOneOf } from "../../../meta/checks.ts";
-import { byteLength, checkLabelValue } from "../../../meta/names.ts";
-import { invalidValue, required, tooLong } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateDns1123Label, validateDns1123Subdomain, validateQualifiedName } from "#api/meta/checks.ts";
+import { invalidEach, validateOneOf, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { byteLength, checkLabelValue } from "#api/meta/names.ts";
+import { invalidValue, required, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   DeviceClaim,
   DeviceConfiguration,
@@ -14,7 +14,7 @@ import type {
   DeviceToleration,
   ExactDeviceRequest,
   ResourceClaimSpec,
-} from "../../../types/resource.v1.ts";
+} from "#api/types/resource.v1.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateFullPropertyName, validateItems, validateSet } from "./names.ts";
 

@@ -1,7 +1,7 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
-import type { ResourceClaim } from "../../../types/resource.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { dropDeallocated, validateClaimStatus } from "./claim-status.ts";
 import { defaultClaimSpec, validateClaimSpec } from "./requests.ts";
 

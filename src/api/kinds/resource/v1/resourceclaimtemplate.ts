@@ -1,7 +1,7 @@
 import { ageColumn, nameColumn } from "../../columns.ts";
-import { validateImmutable, validateTemplateMeta } from "../../../meta/validate-meta.ts";
+import { validateImmutable, validateTemplateMeta } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { ResourceClaimTemplate } from "../../../types/resource.v1.ts";
+import type { ResourceClaimTemplate } from "#api/types/resource.v1.ts";
 import { defaultClaimSpec, validateClaimSpec } from "./requests.ts";
 
 export const resourceClaimTemplates = defineResource<ResourceClaimTemplate>({

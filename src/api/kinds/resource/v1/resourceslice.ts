@@ -1,13 +1,13 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateNodeSelector } from "../../core/v1/pod/validate-scheduling.ts";
-import { validateDns1123Label, validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { formatTime } from "../../../meta/time.ts";
-import { validateImmutable, validateNonnegative } from "../../../meta/validate-meta.ts";
+import { validateDns1123Label, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { formatTime } from "#api/meta/time.ts";
+import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { CounterSet, Device, ResourceSlice, ResourceSliceSpec } from "../../../types/resource.v1.ts";
+import type { CounterSet, Device, ResourceSlice, ResourceSliceSpec } from "#api/types/resource.v1.ts";
 import { validateCounters, validateDevice } from "./device.ts";
 import { validatePoolName, validateSet } from "./names.ts";
 

@@ -1,10 +1,10 @@
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
-import { validateOneOf } from "../../../meta/checks.ts";
-import { forbiddenField } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateOneOf } from "#api/meta/checks.ts";
+import { forbiddenField } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { PriorityClass } from "../../../types/scheduling.v1.ts";
+import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 
 /** The built-in classes and their values. */
 export const systemPriorities: Readonly<Record<string, number>> = {

@@ -1,10 +1,10 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatus, statusSubresource } from "../../resource-definition.ts";
-import type { PodGroup, PodGroupSchedulingPolicy } from "../../../types/scheduling.v1beta1.ts";
+import type { PodGroup, PodGroupSchedulingPolicy } from "#api/types/scheduling.v1beta1.ts";
 
 /** Pods that name a PodGroup in `spec.schedulingGroup` are scheduled together: at least `minCount` of them, or none. */
 export const podGroups = defineResource<PodGroup>({

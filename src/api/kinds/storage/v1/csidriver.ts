@@ -1,12 +1,12 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateOptionalOneOf } from "../../../meta/checks.ts";
-import { duplicate, invalidValue, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateOptionalOneOf } from "#api/meta/checks.ts";
+import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { TableColumn } from "../../resource-definition.ts";
-import type { CSIDriver, CSIDriverSpec, TokenRequest } from "../../../types/storage.v1.ts";
+import type { CSIDriver, CSIDriverSpec, TokenRequest } from "#api/types/storage.v1.ts";
 
 const tokenSecondsMin = 600;
 const tokenSecondsMax = 2 ** 32;

@@ -1,12 +1,12 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
-import { validateCounts, validateQualifiedName } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { duplicate, invalidValue, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateCounts, validateQualifiedName } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { duplicate, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { CSINode, CSINodeDriver } from "../../../types/storage.v1.ts";
+import type { CSINode, CSINodeDriver } from "#api/types/storage.v1.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 
 const nodeIdLengthMax = 256;

@@ -1,11 +1,11 @@
 import { nameColumn, textColumn } from "../../columns.ts";
-import { validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { validateLabelSelector } from "../../../meta/labels.ts";
-import { tryParseQuantity } from "../../../meta/quantity.ts";
-import { invalidValue } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { tryParseQuantity } from "#api/meta/quantity.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { CSIStorageCapacity } from "../../../types/storage.v1.ts";
+import type { CSIStorageCapacity } from "#api/types/storage.v1.ts";
 import { normalizeQuantityField } from "../../core/v1/pod/resources.ts";
 
 export const csiStorageCapacities = defineResource<CSIStorageCapacity>({

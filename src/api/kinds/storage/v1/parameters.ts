@@ -1,8 +1,8 @@
 /** The rules that StorageClasses and VolumeAttributesClasses share: the driver and its parameters. */
-import { validateQualifiedName } from "../../../meta/checks.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { invalidValue, required, tooLong } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
+import { validateQualifiedName } from "#api/meta/checks.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { invalidValue, required, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 
 const parametersMax = 512;
 const parametersSizeMax = 256 * 1024;

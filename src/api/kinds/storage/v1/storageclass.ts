@@ -1,15 +1,15 @@
-import { repeatsIn } from "../../../../lib/base/index.ts";
+import { repeatsIn } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateOneOf } from "../../../meta/checks.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { canonicalJson } from "../../../meta/hash.ts";
-import { validateLabelName } from "../../../meta/labels.ts";
-import { duplicate, forbiddenField, notSupported, required } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateOneOf } from "#api/meta/checks.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { canonicalJson } from "#api/meta/hash.ts";
+import { validateLabelName } from "#api/meta/labels.ts";
+import { duplicate, forbiddenField, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { TopologySelectorLabelRequirement, TopologySelectorTerm } from "../../../types/core.v1.ts";
-import type { StorageClass } from "../../../types/storage.v1.ts";
+import type { TopologySelectorLabelRequirement, TopologySelectorTerm } from "#api/types/core.v1.ts";
+import type { StorageClass } from "#api/types/storage.v1.ts";
 import { validateParameters, validateProvisioner } from "./parameters.ts";
 
 const defaultAnnotations = [

@@ -1,11 +1,11 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { byteLength } from "../../../meta/names.ts";
-import { forbiddenField, required, tooLong } from "../../../meta/status.ts";
-import type { FieldError } from "../../../meta/status.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
+import { validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { forbiddenField, required, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, statusOnly, statusSubresource, initialStatus } from "../../resource-definition.ts";
-import type { VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentStatus } from "../../../types/storage.v1.ts";
+import type { VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentStatus } from "#api/types/storage.v1.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { defaultVolumeSpec, validateVolumeSpec } from "../../core/v1/persistentvolume.ts";
 import { sizeOf } from "./parameters.ts";

@@ -1,8 +1,8 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { semanticallyEqual } from "../../../meta/equality.ts";
-import { forbiddenField, required } from "../../../meta/status.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { forbiddenField, required } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
-import type { VolumeAttributesClass } from "../../../types/storage.v1.ts";
+import type { VolumeAttributesClass } from "#api/types/storage.v1.ts";
 import { validateParameters, validateProvisioner } from "./parameters.ts";
 
 export const volumeAttributesClasses = defineResource<VolumeAttributesClass>({

@@ -1,11 +1,11 @@
 /** Asks for all objects of a resource to be written again, in their present storage version (KEP-4192). */
-import { invalidEach, validateDns1123Subdomain } from "../../../meta/checks.ts";
-import { isConditionTrue } from "../../../meta/conditions.ts";
-import { checkDns1035Label } from "../../../meta/names.ts";
-import { type FieldError, invalidValue, required } from "../../../meta/status.ts";
-import { validateConditions } from "../../../meta/validate-conditions.ts";
-import { validateImmutable } from "../../../meta/validate-meta.ts";
-import type { StorageVersionMigration } from "../../../types/storagemigration.v1.ts";
+import { invalidEach, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { isConditionTrue } from "#api/meta/conditions.ts";
+import { checkDns1035Label } from "#api/meta/names.ts";
+import { type FieldError, invalidValue, required } from "#api/meta/status.ts";
+import { validateConditions } from "#api/meta/validate-conditions.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
+import type { StorageVersionMigration } from "#api/types/storagemigration.v1.ts";
 import { nameColumn, textColumn } from "../../columns.ts";
 import { defineResource, statusOnly, statusSubresource } from "../../resource-definition.ts";
 

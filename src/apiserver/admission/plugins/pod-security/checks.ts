@@ -1,6 +1,6 @@
 /** The checks of the Pod Security Standards, with upstream's messages. Pure. */
-import type { Container, PodSpec } from "../../../../api/types/core.v1.ts";
-import type { ObjectMeta } from "../../../../api/types/meta.v1.ts";
+import type { Container, PodSpec } from "#api/types/core.v1.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
 
 export interface Finding {
   readonly reason: string;

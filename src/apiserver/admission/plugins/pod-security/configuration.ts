@@ -1,6 +1,6 @@
 /** PodSecurityConfiguration (pod-security.admission.config.k8s.io/v1): levels without labels, and exemptions. Pure. */
-import { type FieldError, invalidValue } from "../../../../api/index.ts";
-import { configurationKind } from "../../../../api/crd/index.ts";
+import { type FieldError, invalidValue } from "#api/index.ts";
+import { configurationKind } from "#api/crd/index.ts";
 import { type Level, levels, type Mode, type Modes, privilegedModes, versionPattern } from "./policy.ts";
 
 export interface PodSecurityConfiguration {

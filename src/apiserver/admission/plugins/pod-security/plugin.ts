@@ -2,9 +2,9 @@
  * PodSecurity: refuses pods that violate the level which their namespace enforces, warns by the level for warnings, and
  * notes violations of the level for audits in the audit log.
  */
-import { forbidden, invalid, type KubeObject } from "../../../../api/index.ts";
-import type { Namespace, Pod } from "../../../../api/types/core.v1.ts";
-import { resourceName } from "../../../registry/keys.ts";
+import { forbidden, invalid, type KubeObject } from "#api/index.ts";
+import type { Namespace, Pod } from "#api/types/core.v1.ts";
+import { resourceName } from "#apiserver/registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { SubjectPod } from "./checks.ts";
 import { type Exemptions, noConfiguration, readConfiguration } from "./configuration.ts";

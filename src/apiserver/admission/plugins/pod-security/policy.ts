@@ -1,5 +1,5 @@
 /** The Pod Security levels in the labels of a namespace, and the violations of a level by a pod. Pure. */
-import { invalidValue, type FieldError } from "../../../../api/index.ts";
+import { invalidValue, type FieldError } from "#api/index.ts";
 import { checks, type SubjectPod } from "./checks.ts";
 
 export type Level = "privileged" | "baseline" | "restricted";

@@ -2,7 +2,7 @@
  * Which nodes have devices for pods whose claims ask for the same. The table changes with nodes, and with claims that
  * get or return devices. Pure.
  */
-import type { ResourceClaim } from "../../../../api/types/resource.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { nothingFound } from "../../devices/allocator.ts";
 import { claimsOf } from "../../devices/claims.ts";
 import { dynamicResources } from "../../plugins/dynamic-resources.ts";

@@ -2,8 +2,8 @@
  * A pod's rules about other pods (affinity, anti-affinity, topology spread) as limits: how many pods the topology
  * domain of a node may have. Pure.
  */
-import { requiredLabels } from "../../../../api/index.ts";
-import type { TopologySpreadConstraint } from "../../../../api/types/core.v1.ts";
+import { requiredLabels } from "#api/index.ts";
+import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import { affinityReasons } from "../../decision/messages.ts";
 import type { Snapshot } from "../../plugins/plugin.ts";
 import {

@@ -2,7 +2,7 @@
  * What the Node objects mean for pods with the same node selector, node affinity and tolerations. Placed pods do not
  * matter, so the table changes only when a node does. Pure.
  */
-import { isTolerated } from "../../../../api/index.ts";
+import { isTolerated } from "#api/index.ts";
 import { nodeAffinity } from "../../plugins/node-affinity.ts";
 import type { Filter, Plugin, Score, Snapshot } from "../../plugins/plugin.ts";
 import type { PluginName } from "../../configuration/profile.ts";

@@ -2,7 +2,7 @@
  * What the engine keeps about the cluster besides `ClusterState`: slots of nodes, topology domains, and counts of pods.
  * It observes the state and follows each change. All profiles of a scheduler share it. Pure.
  */
-import { labelPairs } from "../../../../api/index.ts";
+import { labelPairs } from "#api/index.ts";
 import type { ClusterObserver } from "../../state/cluster-state.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";

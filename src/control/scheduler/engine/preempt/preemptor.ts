@@ -2,7 +2,7 @@
  * DefaultPreemption for a pod that fits on no node: finds the node where the removal of less important pods does least
  * harm. Pure.
  */
-import { LruMap } from "../../../../lib/base/index.ts";
+import { LruMap } from "#lib/base/index.ts";
 import { noVictims, notHelpful, preemptionFailed, unavailable } from "../../decision/messages.ts";
 import type { Snapshot } from "../../plugins/plugin.ts";
 import {

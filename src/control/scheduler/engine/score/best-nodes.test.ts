@@ -1,7 +1,7 @@
 /** The random clusters of test/scheduler are small. Here the nodes fill several blocks. */
 import { expect, test } from "bun:test";
-import { selectorFromLabels } from "../../../../api/index.ts";
-import type { Affinity } from "../../../../api/types/core.v1.ts";
+import { selectorFromLabels } from "#api/index.ts";
+import type { Affinity } from "#api/types/core.v1.ts";
 import { plan } from "../../plain/plan.ts";
 import type { PodTemplate } from "../../state/pod-template.ts";
 import { testNode, testState, testPod } from "../../test-objects.ts";

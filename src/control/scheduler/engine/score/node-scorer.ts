@@ -1,6 +1,6 @@
 /** Scores the feasible nodes and picks the best. Pure. */
-import { hasResourceClaims } from "../../../../api/index.ts";
-import { LruMap } from "../../../../lib/base/index.ts";
+import { hasResourceClaims } from "#api/index.ts";
+import { LruMap } from "#lib/base/index.ts";
 import { pickEqual } from "../../decision/tie-break.ts";
 import { dynamicResources } from "../../plugins/dynamic-resources.ts";
 import { scoreMax, type Plugin, type Snapshot } from "../../plugins/plugin.ts";

@@ -2,7 +2,7 @@
  * Remembers answers of the API server for some time. Requests that ask for the same at the same time share one question.
  * Errors are not remembered.
  */
-import type { Clock } from "../../../../lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 
 export interface AnswersOptions<T> {
   readonly clock: Clock;

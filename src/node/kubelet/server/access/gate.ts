@@ -1,6 +1,6 @@
 /** Decides which requests to port 10250 are served. API servers may do everything, without a question to the API. */
-import { certificateKeyExtra } from "../../../../api/index.ts";
-import type { Logger } from "../../../../lib/base/index.ts";
+import { certificateKeyExtra } from "#api/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import { RequestError } from "../request-error.ts";
 import type { Reviews, User } from "./reviews.ts";
 

@@ -1,8 +1,8 @@
 /** Asks the API server who the owner of a token is, and what a user may do on this node. */
-import type { TokenReview } from "../../../../api/types/authentication.v1.ts";
-import type { SubjectAccessReview } from "../../../../api/types/authorization.v1.ts";
-import type { Client } from "../../../../api/client/index.ts";
-import { Semaphore, type World } from "../../../../lib/base/index.ts";
+import type { TokenReview } from "#api/types/authentication.v1.ts";
+import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
+import type { Client } from "#api/client/index.ts";
+import { Semaphore, type World } from "#lib/base/index.ts";
 import { Answers } from "./answers.ts";
 
 export interface User {

@@ -1,8 +1,8 @@
 /** The Secrets and service account tokens that a CSI driver gets with a volume. They are read for each call. */
-import { type Client, resourceReferences } from "../../../../api/client/index.ts";
-import type { Pod, SecretReference } from "../../../../api/types/core.v1.ts";
-import type { CSIDriver } from "../../../../api/types/storage.v1.ts";
-import { errorMessage } from "../../../../lib/base/index.ts";
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Pod, SecretReference } from "#api/types/core.v1.ts";
+import type { CSIDriver } from "#api/types/storage.v1.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { requestToken } from "../../volumes/service-account-tokens.ts";
 
 export async function readSecret(

@@ -2,11 +2,11 @@
  * The CSI drivers on this node, and what the cluster knows about them: the CSINode, from which the scheduler and the
  * sidecars read ids, limits and topology, and the labels and the annotation of the Node.
  */
-import { semanticallyEqual } from "../../../../api/index.ts";
-import { type Client, ifFound, resourceReferences } from "../../../../api/client/index.ts";
-import type { Node } from "../../../../api/types/core.v1.ts";
-import type { CSINode, CSINodeDriver } from "../../../../api/types/storage.v1.ts";
-import { type Cancel, KeyedLock, type World } from "../../../../lib/base/index.ts";
+import { semanticallyEqual } from "#api/index.ts";
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { CSINode, CSINodeDriver } from "#api/types/storage.v1.ts";
+import { type Cancel, KeyedLock, type World } from "#lib/base/index.ts";
 import type { PluginCall } from "../../plugins/plugin-call.ts";
 import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../../plugins/plugin-registry.ts";
 import type { PluginInfo } from "../../plugins/registration-api.ts";

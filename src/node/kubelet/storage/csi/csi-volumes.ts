@@ -8,12 +8,12 @@
  * the attachment, and no volume is detached while it is mounted.
  */
 import { dirname } from "node:path/posix";
-import { attachmentName, csiDigest, isReason, storageBytes, uniqueVolumeName } from "../../../../api/index.ts";
-import { type Client, ifFound, resourceReferences } from "../../../../api/client/index.ts";
-import type { Node, PersistentVolume, Pod } from "../../../../api/types/core.v1.ts";
-import type { CSIDriver } from "../../../../api/types/storage.v1.ts";
-import { KeyedLock, sleep, type World } from "../../../../lib/base/index.ts";
-import { type Code, type Init, RpcError } from "../../../../lib/grpc/index.ts";
+import { attachmentName, csiDigest, isReason, storageBytes, uniqueVolumeName } from "#api/index.ts";
+import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import type { CSIDriver } from "#api/types/storage.v1.ts";
+import { KeyedLock, sleep, type World } from "#lib/base/index.ts";
+import { type Code, type Init, RpcError } from "#lib/grpc/index.ts";
 import type { KubeletHost } from "../../host.ts";
 import type { PluginCall, PluginMethod } from "../../plugins/plugin-call.ts";
 import type { FileSystemUsage } from "../../stats/machine-usage.ts";

@@ -10,7 +10,7 @@ import {
   nested,
   string,
   strings,
-} from "../../../../lib/grpc/index.ts";
+} from "#lib/grpc/index.ts";
 import type { PluginMethod } from "../../plugins/plugin-call.ts";
 
 const Empty = message({});

@@ -1,7 +1,7 @@
 /** What a CSI driver is told about a volume of a pod, and where the volume appears on the node. Pure. */
-import { needsAttachment } from "../../../../api/index.ts";
-import type { PersistentVolumeAccessMode, Pod, SecretReference } from "../../../../api/types/core.v1.ts";
-import type { CSIDriver } from "../../../../api/types/storage.v1.ts";
+import { needsAttachment } from "#api/index.ts";
+import type { PersistentVolumeAccessMode, Pod, SecretReference } from "#api/types/core.v1.ts";
+import type { CSIDriver } from "#api/types/storage.v1.ts";
 import { specOf } from "../../pod/pod-spec.ts";
 import type { VolumeRequest } from "../volume-plugin.ts";
 import { accessModes, nodeCapabilities, type VolumeCapability } from "./node-api.ts";

@@ -2,7 +2,7 @@
  * What drivers may have mounted for the pods of this node. A path is recorded before a driver is asked to mount it, so a
  * kubelet that starts again can undo every mount without the API.
  */
-import type { Logger } from "../../../../lib/base/index.ts";
+import type { Logger } from "#lib/base/index.ts";
 import type { KubeletHost } from "../../host.ts";
 import { csiDirectoryOf } from "./plan.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { judge } from "../../../../../test/support/seccomp.ts";
+import { judge } from "#test/support/seccomp.ts";
 import { resolveCapabilities } from "../capabilities.ts";
 import { buildDefaultFilter } from "./default-filter.ts";
 

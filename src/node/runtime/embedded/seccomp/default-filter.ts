@@ -4,7 +4,7 @@
  * It denies what reaches into the kernel or the host and no ordinary program needs. A rule is lifted when the container
  * was given the capability that the call is about, as other runtimes do.
  */
-import type { Architecture, systemCalls } from "../../../../lib/linux/index.ts";
+import type { Architecture, systemCalls } from "#lib/linux/index.ts";
 import type { Capability } from "../capabilities.ts";
 import {
   type Abi,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { judge } from "../../../../../test/support/seccomp.ts";
+import { judge } from "#test/support/seccomp.ts";
 import { buildProfileFilter } from "./profile-filter.ts";
 import { type ProfileContext, readProfile } from "./profile.ts";
 

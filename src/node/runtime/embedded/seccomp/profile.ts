@@ -2,8 +2,8 @@
  * Reads a seccomp profile: the JSON of the OCI runtime specification (config-linux.md, "Seccomp"), with Docker's
  * additions `archMap`, `name`, `includes` and `excludes`. Pure.
  */
-import { getKey, isJsonObject, type JsonObject } from "../../../../lib/base/index.ts";
-import type { Architecture } from "../../../../lib/linux/index.ts";
+import { getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
+import type { Architecture } from "#lib/linux/index.ts";
 import { type Abi, abisOf, verdicts } from "./program.ts";
 
 export interface Profile {

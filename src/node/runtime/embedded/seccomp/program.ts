@@ -1,5 +1,5 @@
 /** Seccomp filters as programs of classic BPF (seccomp(2), <linux/filter.h>). Pure. */
-import { type Architecture, systemCalls } from "../../../../lib/linux/index.ts";
+import { type Architecture, systemCalls } from "#lib/linux/index.ts";
 
 /** In the order of the columns of `systemCalls`. */
 const abis = ["x64", "x86", "arm64", "arm"] as const;

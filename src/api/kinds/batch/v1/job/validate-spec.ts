@@ -1,18 +1,18 @@
 /** The rules for the spec of Jobs and of the Job templates of CronJobs. */
-import { repeatsIn } from "../../../../../lib/base/index.ts";
-import { validateCounts, validateDomainPrefixedPath, validateQualifiedName } from "../../../../meta/checks.ts";
-import { byteLength } from "../../../../meta/names.ts";
-import { duplicate, invalidValue, notSupported, required, tooLong, tooMany } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { validateNonnegative } from "../../../../meta/validate-meta.ts";
+import { repeatsIn } from "#lib/base/index.ts";
+import { validateCounts, validateDomainPrefixedPath, validateQualifiedName } from "#api/meta/checks.ts";
+import { byteLength } from "#api/meta/names.ts";
+import { duplicate, invalidValue, notSupported, required, tooLong, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateNonnegative } from "#api/meta/validate-meta.ts";
 import type {
   JobSpec,
   PodFailurePolicyOnExitCodesRequirement,
   PodFailurePolicyOnPodConditionsPattern,
   PodFailurePolicyRule,
   SuccessPolicyRule,
-} from "../../../../types/batch.v1.ts";
-import { validatePodTemplate } from "../../../core/v1/pod/template.ts";
+} from "#api/types/batch.v1.ts";
+import { validatePodTemplate } from "#api/kinds/core/v1/pod/template.ts";
 import { countIndexes, parseIndexes } from "../indexes.ts";
 
 const indexedParallelismMax = 100_000;

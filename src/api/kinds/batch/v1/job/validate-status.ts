@@ -2,12 +2,12 @@
  * The rules for the status of Jobs. An external controller may manage a Job (`managedBy`), so the API server enforces
  * the life cycle: a Job finishes once, either complete or failed, and has no active pods afterwards.
  */
-import { validateCounts } from "../../../../meta/checks.ts";
-import { isConditionTrue } from "../../../../meta/conditions.ts";
-import { duplicate, fieldErrorBody, invalidValue, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { parseTime } from "../../../../meta/time.ts";
-import type { Job, JobStatus } from "../../../../types/batch.v1.ts";
+import { validateCounts } from "#api/meta/checks.ts";
+import { isConditionTrue } from "#api/meta/conditions.ts";
+import { duplicate, fieldErrorBody, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { parseTime } from "#api/meta/time.ts";
+import type { Job, JobStatus } from "#api/types/batch.v1.ts";
 import { firstOverlap, parseIndexes } from "../indexes.ts";
 
 export function validateJobStatusUpdate(next: Job, old: Job): FieldError[] {

@@ -1,11 +1,11 @@
 /** The rules for updates of Jobs: parallelism may change, and scheduling constraints before the first pod starts. */
-import { isConditionTrue } from "../../../../meta/conditions.ts";
-import { semanticallyEqual } from "../../../../meta/equality.ts";
-import { invalidValue } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { validateImmutable } from "../../../../meta/validate-meta.ts";
-import type { Job, JobSpec } from "../../../../types/batch.v1.ts";
-import type { Container, PodSpec, PodTemplateSpec } from "../../../../types/core.v1.ts";
+import { isConditionTrue } from "#api/meta/conditions.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
+import type { Job, JobSpec } from "#api/types/batch.v1.ts";
+import type { Container, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 
 const immutable = ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"] as const;
 

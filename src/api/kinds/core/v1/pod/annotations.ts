@@ -1,7 +1,7 @@
 /** The rules for annotations with a meaning: mirror pods, deletion cost, fences, and seccomp and AppArmor profiles. */
-import { forbiddenField, invalidValue } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { Pod, PodSpec } from "../../../../types/core.v1.ts";
+import { forbiddenField, invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { fenceAnnotation, parseFence } from "./fence.ts";
 import { validateLocalDescendingPath } from "./paths.ts";
 

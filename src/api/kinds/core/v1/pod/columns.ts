@@ -1,9 +1,9 @@
 /** The columns of `kubectl get pods`. The text for STATUS is derived from many fields. */
-import { ageColumn, nameColumn, orNone, textColumn } from "../../../columns.ts";
-import { findCondition, isConditionTrue } from "../../../../meta/conditions.ts";
-import { formatHumanDuration, parseTime } from "../../../../meta/time.ts";
-import type { TableColumn } from "../../../resource-definition.ts";
-import type { ContainerStateTerminated, ContainerStatus, Pod } from "../../../../types/core.v1.ts";
+import { ageColumn, nameColumn, orNone, textColumn } from "#api/kinds/columns.ts";
+import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
+import { formatHumanDuration, parseTime } from "#api/meta/time.ts";
+import type { TableColumn } from "#api/kinds/resource-definition.ts";
+import type { ContainerStateTerminated, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { isSidecar } from "./sidecar.ts";
 
 export const podColumns: readonly TableColumn<Pod>[] = [

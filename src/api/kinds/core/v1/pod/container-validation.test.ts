@@ -1,7 +1,7 @@
 /** Validation of the containers of a pod. */
 import { describe } from "bun:test";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
-import { label, rejects } from "../../../../../../test/conformance/kinds/invalid-pods.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { label, rejects } from "#test/conformance/kinds/invalid-pods.ts";
 
 describe("containers", () => {
   rejects([

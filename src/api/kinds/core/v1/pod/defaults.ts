@@ -14,7 +14,7 @@ import type {
   VolumeProjection,
   VolumeSource,
   DownwardAPIVolumeFile,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { defaultClaimSpec } from "../claim.ts";
 import { normalizeQuantityField, normalizeResourceList } from "./resources.ts";
 

@@ -2,8 +2,8 @@
  * Extended resources that dynamic resource allocation provides (KEP-5004): `nvidia.com/gpu: 1` means a device of a
  * DeviceClass. A ResourceClaim is made for the pod, and the status of the pod maps its requests to the claim.
  */
-import type { DeviceClass } from "../../../../types/resource.v1.ts";
-import type { Pod } from "../../../../types/core.v1.ts";
+import type { DeviceClass } from "#api/types/resource.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { aggregateRequests, isHugePages, isNativeResource } from "./resources.ts";
 
 /** The resource name of a DeviceClass without `extendedResourceName` has this prefix. */

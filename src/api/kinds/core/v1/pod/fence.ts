@@ -2,8 +2,8 @@
  * `kubun.dev/fence-after: 10s` guarantees that a pod never runs twice. A node that has had no connection to the cluster
  * for so long stops the pod. The pod is replaced only after that time.
  */
-import { parseDuration } from "../../../../../lib/base/index.ts";
-import type { Pod } from "../../../../types/core.v1.ts";
+import { parseDuration } from "#lib/base/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 
 export const fenceAnnotation = "kubun.dev/fence-after";
 /** With a shorter time, a few late heartbeats would stop pods. */

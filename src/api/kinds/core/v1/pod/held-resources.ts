@@ -1,6 +1,6 @@
 /** What a pod holds while it is being resized (KEP-1287): the scheduler and quotas must not give that away. */
-import { parseQuantity } from "../../../../meta/quantity.ts";
-import type { Container, ContainerStatus, Pod, PodSpec, ResourceRequirements } from "../../../../types/core.v1.ts";
+import { parseQuantity } from "#api/meta/quantity.ts";
+import type { Container, ContainerStatus, Pod, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
 import { hasPodLevelResources, type ResourceList } from "./resources.ts";
 
 type Reported = Pick<ContainerStatus, "allocatedResources" | "resources">;

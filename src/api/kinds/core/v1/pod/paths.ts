@@ -1,8 +1,8 @@
 /** The rules for paths in volumes and for file modes. */
-import { validateRequired } from "../../../../meta/checks.ts";
-import { invalidValue } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { KeyToPath } from "../../../../types/core.v1.ts";
+import { validateRequired } from "#api/meta/checks.ts";
+import { invalidValue } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { KeyToPath } from "#api/types/core.v1.ts";
 
 /** The path must be relative and must not contain "..". */
 export function validateLocalDescendingPath(path: string, field: string): FieldError[] {

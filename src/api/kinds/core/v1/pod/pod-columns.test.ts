@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { KindCheck, ago, hour, minute, second } from "../../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, ago, hour, minute, second } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { pods } from "../pod.ts";
 import { podSummary } from "./columns.ts";
 

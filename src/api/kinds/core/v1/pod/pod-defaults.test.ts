@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck, nowMs } from "../../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, nowMs } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { pods } from "../pod.ts";
 import { defaultPullPolicy } from "./defaults.ts";
 import { qosClass } from "./resources.ts";

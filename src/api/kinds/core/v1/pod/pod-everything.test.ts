@@ -1,8 +1,8 @@
 /** Pods that use nearly all fields must be valid. */
 import { expect, test } from "bun:test";
-import { KindCheck } from "../../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
-import { deployments } from "../../../apps/v1/deployment.ts";
+import { KindCheck } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { deployments } from "#api/kinds/apps/v1/deployment.ts";
 import { pods } from "../pod.ts";
 
 const handlers = [

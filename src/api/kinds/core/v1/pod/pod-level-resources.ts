@@ -1,6 +1,6 @@
 /** Defaults of `spec.resources` (KEP-2837). They are set after admission, which may still change the containers. */
-import { compareQuantities, formatQuantity, tryParseQuantity } from "../../../../meta/quantity.ts";
-import type { PodSpec } from "../../../../types/core.v1.ts";
+import { compareQuantities, formatQuantity, tryParseQuantity } from "#api/meta/quantity.ts";
+import type { PodSpec } from "#api/types/core.v1.ts";
 import { aggregateRequests, aggregateResources, hasPodLevelResources, isHugePages } from "./resources.ts";
 
 const isCompute = (name: string): boolean => name === "cpu" || name === "memory";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck } from "../../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { pods } from "../pod.ts";
 
 const check = new KindCheck(pods, {

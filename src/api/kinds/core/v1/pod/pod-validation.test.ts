@@ -1,7 +1,7 @@
 /** Validation of the parts of a pod other than its containers. */
 import { describe, expect, test } from "bun:test";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
-import { check, rejects } from "../../../../../../test/conformance/kinds/invalid-pods.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
+import { check, rejects } from "#test/conformance/kinds/invalid-pods.ts";
 
 test("the valid pod passes", () => {
   expect(check.create()).toEqual([]);

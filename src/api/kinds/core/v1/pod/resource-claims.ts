@@ -1,6 +1,6 @@
 /** The ResourceClaims of a pod: existing ones, and those made for the pod from a ResourceClaimTemplate. */
-import type { Pod, PodResourceClaim } from "../../../../types/core.v1.ts";
-import type { ResourceClaim } from "../../../../types/resource.v1.ts";
+import type { Pod, PodResourceClaim } from "#api/types/core.v1.ts";
+import type { ResourceClaim } from "#api/types/resource.v1.ts";
 
 /** The finalizer of claims with allocated devices. It is removed when the devices are released. */
 export const deviceFinalizer = "resource.kubernetes.io/delete-protection";

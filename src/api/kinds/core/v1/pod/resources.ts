@@ -1,6 +1,6 @@
 /** Requests and limits of containers and pods: canonical text, rules, sums, and the QoS class. */
-import { validateDns1123Label, validateQualifiedName } from "../../../../meta/checks.ts";
-import { checkQualifiedName } from "../../../../meta/names.ts";
+import { validateDns1123Label, validateQualifiedName } from "#api/meta/checks.ts";
+import { checkQualifiedName } from "#api/meta/names.ts";
 import {
   addQuantities,
   canonicalQuantity,
@@ -12,18 +12,11 @@ import {
   roundUpToMilli,
   tryParseQuantity,
   zeroQuantity,
-} from "../../../../meta/quantity.ts";
-import type { Quantity } from "../../../../meta/quantity.ts";
-import {
-  duplicate,
-  fieldNotFound,
-  forbiddenField,
-  invalidValue,
-  notSupported,
-  required,
-} from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { Container, PodSpec, ResourceRequirements } from "../../../../types/core.v1.ts";
+} from "#api/meta/quantity.ts";
+import type { Quantity } from "#api/meta/quantity.ts";
+import { duplicate, fieldNotFound, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Container, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
 import { isSidecar } from "./sidecar.ts";
 
 export type ResourceList = Record<string, string>;

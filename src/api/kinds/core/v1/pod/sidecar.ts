@@ -1,4 +1,4 @@
-import type { Container } from "../../../../types/core.v1.ts";
+import type { Container } from "#api/types/core.v1.ts";
 
 /** An init container that keeps running beside the containers (`restartPolicy: Always`). */
 export function isSidecar(container: Container | undefined): boolean {

@@ -1,9 +1,9 @@
 /** The two subresources that change the spec of a pod that exists: `ephemeralcontainers` and `resize`. */
-import { cloneJson } from "../../../../../lib/base/index.ts";
-import { describeDifferences, semanticallyEqual } from "../../../../meta/equality.ts";
-import { type FieldError, forbiddenField } from "../../../../meta/status.ts";
-import type { Container, Pod, PodSpec } from "../../../../types/core.v1.ts";
-import { keepField, statusVerbs, type Subresource } from "../../../resource-definition.ts";
+import { cloneJson } from "#lib/base/index.ts";
+import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
+import { type FieldError, forbiddenField } from "#api/meta/status.ts";
+import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
+import { keepField, statusVerbs, type Subresource } from "#api/kinds/resource-definition.ts";
 import { isMirrorPod } from "./annotations.ts";
 import { defaultPod } from "./defaults.ts";
 import { defaultPodLevelResources } from "./pod-level-resources.ts";

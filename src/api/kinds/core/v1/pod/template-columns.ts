@@ -1,7 +1,7 @@
 /** Columns that describe the pod template of a workload. */
-import { textColumn } from "../../../columns.ts";
-import type { TableColumn } from "../../../resource-definition.ts";
-import type { PodTemplateSpec } from "../../../../types/core.v1.ts";
+import { textColumn } from "#api/kinds/columns.ts";
+import type { TableColumn } from "#api/kinds/resource-definition.ts";
+import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 
 type TemplateOf<T> = (object: T) => PodTemplateSpec | undefined;
 

@@ -1,10 +1,10 @@
 /** The rules for pod templates. */
-import { validateLabels, selectorMatches } from "../../../../meta/labels.ts";
-import type { Selector } from "../../../../meta/labels.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { validateAnnotations } from "../../../../meta/validate-meta.ts";
-import type { PodSpec, PodTemplateSpec } from "../../../../types/core.v1.ts";
+import { validateLabels, selectorMatches } from "#api/meta/labels.ts";
+import type { Selector } from "#api/meta/labels.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateAnnotations } from "#api/meta/validate-meta.ts";
+import type { PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { validatePodAnnotations } from "./annotations.ts";
 import { validatePodSpec } from "./validate-spec.ts";
 

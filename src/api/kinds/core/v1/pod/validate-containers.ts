@@ -6,11 +6,11 @@ import {
   validatePortNumber,
   validateRequired,
   validateRequiredLabel,
-} from "../../../../meta/checks.ts";
-import { checkPortName } from "../../../../meta/names.ts";
-import { duplicate, fieldNotFound, forbiddenField, invalidValue, required, tooMany } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { Container, ContainerPort, EphemeralContainer, PodSpec } from "../../../../types/core.v1.ts";
+} from "#api/meta/checks.ts";
+import { checkPortName } from "#api/meta/names.ts";
+import { duplicate, fieldNotFound, forbiddenField, invalidValue, required, tooMany } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Container, ContainerPort, EphemeralContainer, PodSpec } from "#api/types/core.v1.ts";
 import { validateResources } from "./resources.ts";
 import { isSidecar } from "./sidecar.ts";
 import { validateEnv, validateEnvFrom } from "./validate-env.ts";

@@ -1,9 +1,9 @@
 /** The rules for environment variables, and for the references that downward API volumes use too. */
-import { invalidEach, validateDns1123Subdomain, validateQualifiedName } from "../../../../meta/checks.ts";
-import { checkConfigMapKey, checkEnvironmentName } from "../../../../meta/names.ts";
-import { formatQuantity, tryParseQuantity } from "../../../../meta/quantity.ts";
-import { invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
+import { invalidEach, validateDns1123Subdomain, validateQualifiedName } from "#api/meta/checks.ts";
+import { checkConfigMapKey, checkEnvironmentName } from "#api/meta/names.ts";
+import { formatQuantity, tryParseQuantity } from "#api/meta/quantity.ts";
+import { invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   ConfigMapKeySelector,
   EnvFromSource,
@@ -12,7 +12,7 @@ import type {
   FileKeySelector,
   ObjectFieldSelector,
   ResourceFieldSelector,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { validateLocalNonReservedPath } from "./paths.ts";
 
 const fieldsForEnvironment = [

@@ -1,10 +1,10 @@
 /** The rules for probes and lifecycle hooks. */
-import { invalidEach, validateOneOf, validatePortNumberOrName } from "../../../../meta/checks.ts";
-import { checkHttpHeaderName } from "../../../../meta/names.ts";
-import { forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { validateNonnegative } from "../../../../meta/validate-meta.ts";
-import type { HTTPGetAction, Lifecycle, LifecycleHandler, Probe, ProbeHandler } from "../../../../types/core.v1.ts";
+import { invalidEach, validateOneOf, validatePortNumberOrName } from "#api/meta/checks.ts";
+import { checkHttpHeaderName } from "#api/meta/names.ts";
+import { forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateNonnegative } from "#api/meta/validate-meta.ts";
+import type { HTTPGetAction, Lifecycle, LifecycleHandler, Probe, ProbeHandler } from "#api/types/core.v1.ts";
 
 interface Probes {
   readonly livenessProbe?: Probe;

@@ -1,8 +1,8 @@
 /** The rules for the volumes of a container: mounts of file systems, and block devices. */
-import { validateOptionalOneOf } from "../../../../meta/checks.ts";
-import { fieldNotFound, forbiddenField, invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { Container, EphemeralContainer, VolumeMount } from "../../../../types/core.v1.ts";
+import { validateOptionalOneOf } from "#api/meta/checks.ts";
+import { fieldNotFound, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Container, EphemeralContainer, VolumeMount } from "#api/types/core.v1.ts";
 import { validateLocalDescendingPath, validateNoBacksteps } from "./paths.ts";
 import type { VolumesByName } from "./validate-volumes.ts";
 

@@ -1,7 +1,7 @@
 /** `spec.os` is the operating system of the pod. It excludes the fields of the other operating system. */
-import { forbiddenField, invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { Container, EphemeralContainer, PodSpec } from "../../../../types/core.v1.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Container, EphemeralContainer, PodSpec } from "#api/types/core.v1.ts";
 
 export function validateOs(spec: PodSpec, path: string): FieldError[] {
   const errors = validateHostProcess(spec, path);

@@ -1,8 +1,8 @@
 /** The rules for projected and downward API volumes. Several sources share a directory, so their paths must differ. */
-import { validateDns1123Subdomain, validateRequired } from "../../../../meta/checks.ts";
-import { validateLabelSelector } from "../../../../meta/labels.ts";
-import { forbiddenField, invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
+import { validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
+import { validateLabelSelector } from "#api/meta/labels.ts";
+import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   ClusterTrustBundleProjection,
   DownwardAPIVolumeFile,
@@ -10,9 +10,9 @@ import type {
   ProjectedVolumeSource,
   ServiceAccountTokenProjection,
   VolumeProjection,
-} from "../../../../types/core.v1.ts";
-import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "../../../certificates/v1/signer.ts";
-import { keyTypes } from "../../../certificates/v1/x509.ts";
+} from "#api/types/core.v1.ts";
+import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "#api/kinds/certificates/v1/signer.ts";
+import { keyTypes } from "#api/kinds/certificates/v1/x509.ts";
 import { validateFileMode, validateItems, validateLocalNonReservedPath } from "./paths.ts";
 import { validateFieldRef, validateResourceFieldRef } from "./validate-env.ts";
 

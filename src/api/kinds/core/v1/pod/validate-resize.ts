@@ -1,7 +1,7 @@
 /** What a write to `pods/resize` may change: amounts of CPU and memory, within the pod's QoS class (KEP-1287). */
-import { semanticallyEqual } from "../../../../meta/equality.ts";
-import { type FieldError, forbiddenField, invalidValue } from "../../../../meta/status.ts";
-import type { Container, Pod, PodSpec, ResourceRequirements } from "../../../../types/core.v1.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { type FieldError, forbiddenField, invalidValue } from "#api/meta/status.ts";
+import type { Container, Pod, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
 import { isMirrorPod } from "./annotations.ts";
 import { qosClass, type ResourceList } from "./resources.ts";
 import { isSidecar } from "./sidecar.ts";

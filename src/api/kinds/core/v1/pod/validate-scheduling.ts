@@ -1,10 +1,10 @@
 /** The rules for affinity, tolerations and topology spread constraints. */
-import { validateDns1123Subdomain, validateOptionalOneOf } from "../../../../meta/checks.ts";
-import { validateExpression, validateLabelName, validateLabelSelector } from "../../../../meta/labels.ts";
-import { checkDns1123Label, checkLabelValue } from "../../../../meta/names.ts";
-import { duplicate, forbiddenField, invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { LabelSelector } from "../../../../types/meta.v1.ts";
+import { validateDns1123Subdomain, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { validateExpression, validateLabelName, validateLabelSelector } from "#api/meta/labels.ts";
+import { checkDns1123Label, checkLabelValue } from "#api/meta/names.ts";
+import { duplicate, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type {
   Affinity,
   NodeAffinity,
@@ -15,7 +15,7 @@ import type {
   PodAffinityTerm,
   Toleration,
   TopologySpreadConstraint,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 
 export function validateAffinity(affinity: Affinity | undefined, path: string): FieldError[] {
   if (!affinity) return [];

@@ -1,8 +1,8 @@
 /** The rules for the security contexts of pods and containers, including Windows options. */
-import { invalidEach, validateDns1123Subdomain, validateOptionalOneOf } from "../../../../meta/checks.ts";
-import { byteLength, checkUserId } from "../../../../meta/names.ts";
-import { duplicate, forbiddenField, invalidValue, notSupported, required, tooLong } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
+import { invalidEach, validateDns1123Subdomain, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { byteLength, checkUserId } from "#api/meta/names.ts";
+import { duplicate, forbiddenField, invalidValue, notSupported, required, tooLong } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   AppArmorProfile,
   PodSecurityContext,
@@ -10,7 +10,7 @@ import type {
   SeccompProfile,
   SecurityContext,
   WindowsSecurityContextOptions,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { validateLocalDescendingPath } from "./paths.ts";
 
 export function validatePodSecurityContext(

@@ -7,14 +7,14 @@ import {
   validateOneOf,
   validateOptionalOneOf,
   validateQualifiedName,
-} from "../../../../meta/checks.ts";
-import { validateLabels } from "../../../../meta/labels.ts";
-import { checkDns1123SubdomainWithUnderscore, checkRange } from "../../../../meta/names.ts";
-import { compareQuantities, formatQuantity, tryParseQuantity } from "../../../../meta/quantity.ts";
-import { duplicate, forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { ObjectMeta } from "../../../../types/meta.v1.ts";
-import type { HostAlias, PodDNSConfig, PodSpec } from "../../../../types/core.v1.ts";
+} from "#api/meta/checks.ts";
+import { validateLabels } from "#api/meta/labels.ts";
+import { checkDns1123SubdomainWithUnderscore, checkRange } from "#api/meta/names.ts";
+import { compareQuantities, formatQuantity, tryParseQuantity } from "#api/meta/quantity.ts";
+import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import type { HostAlias, PodDNSConfig, PodSpec } from "#api/types/core.v1.ts";
 import { aggregateRequests, validateResources } from "./resources.ts";
 import { validateContainers, validateEphemeralContainers, validateInitContainers } from "./validate-containers.ts";
 import type { ContainerContext } from "./validate-containers.ts";

@@ -1,12 +1,12 @@
 /** The rules for updates of pods: few fields of the spec may change, and finished containers must stay finished. */
-import { keepField } from "../../../resource-definition.ts";
-import { parseIp } from "../../../../../lib/base/index.ts";
-import { validateDns1123Subdomain, validateIp, validateQualifiedName } from "../../../../meta/checks.ts";
-import { canonicalJson } from "../../../../meta/hash.ts";
-import { describeDifferences, semanticallyEqual } from "../../../../meta/equality.ts";
-import { duplicate, forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { validateImmutable } from "../../../../meta/validate-meta.ts";
+import { keepField } from "#api/kinds/resource-definition.ts";
+import { parseIp } from "#lib/base/index.ts";
+import { validateDns1123Subdomain, validateIp, validateQualifiedName } from "#api/meta/checks.ts";
+import { canonicalJson } from "#api/meta/hash.ts";
+import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
+import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { validateImmutable } from "#api/meta/validate-meta.ts";
 import type {
   Container,
   ContainerStatus,
@@ -16,7 +16,7 @@ import type {
   PodSchedulingGate,
   PodSpec,
   Toleration,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { validatePodAnnotationUpdate } from "./annotations.ts";
 import { isSidecar } from "./sidecar.ts";
 import { validateImageSpace } from "./validate-containers.ts";

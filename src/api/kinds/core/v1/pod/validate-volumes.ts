@@ -6,13 +6,13 @@ import {
   validateOptionalOneOf,
   validateRequired,
   validateRequiredLabel,
-} from "../../../../meta/checks.ts";
-import { tryParseQuantity } from "../../../../meta/quantity.ts";
-import { duplicate, forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import { checkDns1123Subdomain } from "../../../../meta/names.ts";
-import { validateTemplateMeta } from "../../../../meta/validate-meta.ts";
-import type { ObjectMeta } from "../../../../types/meta.v1.ts";
+} from "#api/meta/checks.ts";
+import { tryParseQuantity } from "#api/meta/quantity.ts";
+import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import { checkDns1123Subdomain } from "#api/meta/names.ts";
+import { validateTemplateMeta } from "#api/meta/validate-meta.ts";
+import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type {
   EphemeralVolumeSource,
   FlexVolumeSource,
@@ -21,7 +21,7 @@ import type {
   NFSVolumeSource,
   Volume,
   VolumeSource,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { validateClaimSpec } from "../claim.ts";
 import { validateDriverName } from "../driver-name.ts";
 import { validateFileMode, validateItems, validateLocalDescendingPath, validateNoBacksteps } from "./paths.ts";

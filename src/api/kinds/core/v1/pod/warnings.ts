@@ -1,12 +1,12 @@
 /**
  * Warnings for valid pod specs that are probably mistakes. They are sent as `Warning:` headers, which kubectl prints.
  */
-import { firstIndexes, repeatsIn } from "../../../../../lib/base/index.ts";
-import { checkDns1123Label } from "../../../../meta/names.ts";
-import type { KubeObject } from "../../../../meta/object.ts";
-import { semanticallyEqual } from "../../../../meta/equality.ts";
-import { quantityMilliValue, tryParseQuantity } from "../../../../meta/quantity.ts";
-import type { Container, Pod, PodSpec, PodTemplateSpec } from "../../../../types/core.v1.ts";
+import { firstIndexes, repeatsIn } from "#lib/base/index.ts";
+import { checkDns1123Label } from "#api/meta/names.ts";
+import type { KubeObject } from "#api/meta/object.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import { quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
+import type { Container, Pod, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 
 export function podWarnings(pod: Pod, old: Pod | undefined): string[] {
   const warnings: string[] = [];

@@ -1,5 +1,5 @@
-import { canonicalIp } from "../../../../../lib/base/index.ts";
-import type { Service, ServiceSpec } from "../../../../types/core.v1.ts";
+import { canonicalIp } from "#lib/base/index.ts";
+import type { Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { isExternallyAccessible } from "./kinds.ts";
 
 /** Three hours. */

@@ -1,5 +1,5 @@
 /** Properties of a Service that follow from its type. */
-import type { Service } from "../../../../types/core.v1.ts";
+import type { Service } from "#api/types/core.v1.ts";
 
 export const hasClusterIp = ({ spec }: Service): boolean => spec?.type !== "ExternalName";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { KindCheck, ago, hour } from "../../../../../../test/conformance/kinds/harness.ts";
-import type { Loose } from "../../../../../../test/conformance/kinds/harness.ts";
+import { KindCheck, ago, hour } from "#test/conformance/kinds/harness.ts";
+import type { Loose } from "#test/conformance/kinds/harness.ts";
 import { services } from "../service.ts";
 
 const check = new KindCheck(services, {

@@ -2,9 +2,9 @@
  * Keeps allocated values of a Service in updates that omit them. When the type changes, values that the new type does
  * not have are removed.
  */
-import { keepField } from "../../../resource-definition.ts";
-import { semanticallyEqual } from "../../../../meta/equality.ts";
-import type { Service, ServicePort, ServiceSpec } from "../../../../types/core.v1.ts";
+import { keepField } from "#api/kinds/resource-definition.ts";
+import { semanticallyEqual } from "#api/meta/equality.ts";
+import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import { hasClusterIp, hasNodePorts, isExternallyAccessible, isLoadBalancer, needsHealthCheckPort } from "./kinds.ts";
 
 export function prepareServiceForCreate(service: Service): void {

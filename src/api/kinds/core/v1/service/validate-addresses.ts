@@ -1,12 +1,12 @@
 /**
  * The rules for the cluster IPs of a Service: `clusterIP`, `clusterIPs`, `ipFamilies` and `ipFamilyPolicy` must agree.
  */
-import { parseIp, repeatsIn } from "../../../../../lib/base/index.ts";
-import { validateIp } from "../../../../meta/checks.ts";
-import { validateOptionalOneOf } from "../../../../meta/checks.ts";
-import { duplicate, invalidValue, notSupported, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
-import type { Service, ServiceSpec } from "../../../../types/core.v1.ts";
+import { parseIp, repeatsIn } from "#lib/base/index.ts";
+import { validateIp } from "#api/meta/checks.ts";
+import { validateOptionalOneOf } from "#api/meta/checks.ts";
+import { duplicate, invalidValue, notSupported, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
+import type { Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { isHeadless } from "./kinds.ts";
 
 const families = ["IPv4", "IPv6"];

@@ -1,6 +1,6 @@
 /** The rules for Services. */
-import { isIp } from "../../../../../lib/base/index.ts";
-import { validateCidr } from "../../../../meta/checks.ts";
+import { isIp } from "#lib/base/index.ts";
+import { validateCidr } from "#api/meta/checks.ts";
 import {
   validateDns1123Label,
   validateDns1123Subdomain,
@@ -10,17 +10,17 @@ import {
   validatePortNumber,
   validatePortNumberOrName,
   validateQualifiedName,
-} from "../../../../meta/checks.ts";
-import { validateLabels } from "../../../../meta/labels.ts";
-import { duplicate, forbiddenField, invalidValue, required } from "../../../../meta/status.ts";
-import type { FieldError } from "../../../../meta/status.ts";
+} from "#api/meta/checks.ts";
+import { validateLabels } from "#api/meta/labels.ts";
+import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/status.ts";
+import type { FieldError } from "#api/meta/status.ts";
 import type {
   LoadBalancerIngress,
   Service,
   ServicePort,
   ServiceSpec,
   SessionAffinityConfig,
-} from "../../../../types/core.v1.ts";
+} from "#api/types/core.v1.ts";
 import { isExternallyAccessible, isHeadless, isLoadBalancer, needsHealthCheckPort } from "./kinds.ts";
 import { validateClusterIps, validateClusterIpsUpdate } from "./validate-addresses.ts";
 import { validateNonSpecialIp } from "../addresses.ts";

@@ -1,0 +1,91 @@
+/** Opens the audit log of a server: the file or standard output, the webhook, and the policy file. */
+import { readFile } from "node:fs/promises";
+import { repeat, type World } from "#lib/base/index.ts";
+import { AuditLog } from "./audit-log.ts";
+import { type BackendOptions, BufferedBackend } from "./buffered-backend.ts";
+import { defaultPolicy } from "./default-policy.ts";
+import { type Policy, policyKind } from "./policy.ts";
+import { withheldResources } from "./secrets.ts";
+import { type Send, webhookOutput } from "./webhook-output.ts";
+import { LogFile, type LogFileOptions, standardOutput } from "#lib/log-file/index.ts";
+
+export interface AuditSettings {
+  /** Absent: the default policy. */
+  readonly policyFile: string | undefined;
+  /** Absent: no file. The path `-` is standard output. */
+  readonly log: (Omit<LogFileOptions, "log"> & BackendOptions) | undefined;
+  readonly webhook: (BackendOptions & { readonly send: Send; readonly initialBackoffMs: number }) | undefined;
+  /** The users of the cluster's own parts, for the default policy. */
+  readonly parts: readonly string[];
+}
+
+/** The log, and `close`, which writes what still waits. */
+export interface OpenAuditLog {
+  readonly log: AuditLog;
+  close(): Promise<void>;
+}
+
+const policyIntervalMs = 5_000;
+
+/** Rejects if the policy is not valid or the file cannot be written. */
+export async function openAuditLog(world: World, settings: AuditSettings): Promise<OpenAuditLog | undefined> {
+  const { policyFile, log: file, webhook, parts } = settings;
+  if (file === undefined && webhook === undefined) return undefined;
+  const text = policyFile === undefined ? undefined : await readFile(policyFile, "utf8");
+  const backends: BufferedBackend[] = [];
+  if (file !== undefined) backends.push(new BufferedBackend(world, await openOutput(world, file), file));
+  if (webhook !== undefined) {
+    const output = webhookOutput(world, webhook.send, webhook.initialBackoffMs);
+    backends.push(new BufferedBackend(world, output, webhook));
+  }
+  const policy = text === undefined ? defaultPolicy(parts) : readPolicy(world, text);
+  const log = new AuditLog({ world, backends, policy, logsRefusals: text === undefined });
+  const stop =
+    policyFile === undefined ? () => {} : followPolicy(world, policyFile, text!, (next) => (log.policy = next));
+  return {
+    log,
+    async close() {
+      stop();
+      await log.close();
+    },
+  };
+}
+
+function readPolicy({ log }: Pick<World, "log">, text: string): Policy {
+  const policy = policyKind.parse(text);
+  const resources = withheldResources(policy);
+  if (resources.length > 0) {
+    log.warn("the audit policy wants bodies that can have secrets; these requests are logged at the level Metadata", {
+      resources: resources.map((key) => key.replace(/^\//, "")).join(", "),
+    });
+  }
+  return policy;
+}
+
+async function openOutput({ log }: World, file: LogFileOptions | Omit<LogFileOptions, "log">) {
+  if (file.path === "-") return standardOutput;
+  const output = new LogFile({ ...file, log });
+  await output.open();
+  return output;
+}
+
+/** An invalid policy changes nothing, and is reported once. */
+function followPolicy(world: World, path: string, current: string, onPolicy: (policy: Policy) => void): () => void {
+  const { clock, log } = world;
+  let seen = current;
+  let problem = "";
+  return repeat(clock, policyIntervalMs, async () => {
+    try {
+      const text = await readFile(path, "utf8");
+      if (text === seen) return;
+      seen = text;
+      onPolicy(readPolicy(world, text));
+      problem = "";
+      log.info("the audit policy has changed", { path });
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== problem) log.error("the audit policy is not valid; the last valid one stays", { path, error });
+      problem = message;
+    }
+  });
+}

@@ -1,0 +1,182 @@
+/**
+ * Sends an HTTP/1.1 request with an `Upgrade` header. After a 101 response, the connection is a stream of bytes in both
+ * directions, which this file does not interpret.
+ */
+import { checkServerIdentity } from "node:tls";
+import type { Socket } from "bun";
+import { concatBytes } from "#lib/base/index.ts";
+import { parseResponseHead, type ResponseHead } from "../listener/request-head.ts";
+import { SocketSink } from "../listener/socket-sink.ts";
+import type { Tunnel } from "../types.ts";
+
+export interface UpgradeTarget {
+  readonly hostname: string;
+  readonly port: number;
+  /** The name that the certificate must be valid for. */
+  readonly serverName: string;
+  /** Undefined: without TLS. */
+  readonly tls: UpgradeTls | undefined;
+  /** The name in error messages, such as `the kubelet`. */
+  readonly peer: string;
+}
+
+export interface UpgradeTls {
+  /** PEM. */
+  readonly ca: string | string[];
+  readonly cert?: string;
+  readonly key?: string;
+  /** False accepts every certificate. */
+  readonly rejectUnauthorized?: boolean;
+}
+
+const handshakeTimeoutSeconds = 10;
+/** The body of a refusal is a Status or a line of text, so more is cut off. */
+const refusalBytesMax = 64 * 1024;
+/** Unread bytes in each direction. Beyond it, the sender has to wait. */
+const readAheadBytes = 1024 * 1024;
+
+/**
+ *     dialing ─► asking ─┬─ 101 ──► relaying ──► closed
+ *                        └─ else ─► refused ───► closed
+ */
+type Phase =
+  | { readonly type: "asking"; readonly bytes: Uint8Array }
+  | { readonly type: "refused"; readonly head: ResponseHead; readonly chunks: Uint8Array[] }
+  | { readonly type: "relaying"; readonly reader: ReadableStreamDefaultController<Uint8Array> }
+  | { readonly type: "closed" };
+
+interface PeerData {
+  readonly peer: string;
+  phase: Phase;
+  sink: SocketSink<PeerData>;
+  onWritable: (() => void) | undefined;
+}
+
+/** `head` is the request up to its empty line. When the peer refuses, the result is its response. */
+export function requestUpgrade(target: UpgradeTarget, head: string): Promise<Response | Tunnel> {
+  const { hostname, port, serverName, tls, peer } = target;
+  return new Promise((resolve, reject) => {
+    const fail = (socket: Socket<PeerData>, why: string) => {
+      reject(new Error(why));
+      socket.terminate();
+    };
+    Bun.connect<PeerData>({
+      hostname,
+      port,
+      allowHalfOpen: true,
+      ...(tls ? { tls: { ...tls, serverName, ALPNProtocols: Buffer.from("\x08http/1.1") } } : {}),
+      socket: {
+        open(socket) {
+          const sink = new SocketSink(socket, { onPause: () => {}, onResume: () => socket.data.onWritable?.() });
+          socket.data = { peer, phase: { type: "asking", bytes: new Uint8Array() }, sink, onWritable: undefined };
+          socket.timeout(handshakeTimeoutSeconds);
+          if (!tls) sink.write(Buffer.from(head, "latin1"));
+        },
+        handshake(socket, isAuthorized, error) {
+          const problem = error ?? checkServerIdentity(serverName, socket.getPeerCertificate());
+          if (tls?.rejectUnauthorized !== false && (!isAuthorized || problem)) {
+            return fail(socket, `${peer}'s certificate is not valid: ${problem?.message}`);
+          }
+          socket.data.sink.write(Buffer.from(head, "latin1"));
+        },
+        data(socket, chunk) {
+          const { data } = socket;
+          const { phase } = data;
+          if (phase.type === "relaying") return deliver(socket, phase.reader, chunk);
+          if (phase.type === "refused") return collect(socket, phase, chunk, resolve);
+          if (phase.type === "closed") return;
+          const bytes = concatBytes([phase.bytes, chunk]);
+          const answer = parseResponseHead(bytes);
+          if (answer === "incomplete") return void (data.phase = { type: "asking", bytes });
+          if (answer === "invalid") return fail(socket, `${peer} does not speak HTTP/1.1`);
+          const rest = bytes.slice(answer.length);
+          if (answer.status === 101) return resolve(relay(socket, answer, rest));
+          const refused: Extract<Phase, { type: "refused" }> = { type: "refused", head: answer, chunks: [] };
+          data.phase = refused;
+          collect(socket, refused, rest, resolve);
+        },
+        drain: (socket) => socket.data.sink.drained(),
+        end: (socket) => finish(socket, resolve),
+        timeout: (socket) => fail(socket, `${peer} did not answer in time`),
+        error: (socket, error) => fail(socket, error.message),
+        close(socket) {
+          socket.data.sink.closed();
+          finish(socket, resolve);
+          socket.data.onWritable?.();
+          reject(new Error(`${peer} closed the connection`));
+        },
+        connectError: (_socket, error) => reject(error),
+      },
+    }).catch(reject);
+  });
+}
+
+function relay(socket: Socket<PeerData>, head: ResponseHead, rest: Uint8Array): Tunnel {
+  const { data } = socket;
+  socket.timeout(0);
+  socket.setNoDelay(true);
+  const strategy = new ByteLengthQueuingStrategy({ highWaterMark: readAheadBytes });
+  const readable = new ReadableStream<Uint8Array>(
+    {
+      start(controller) {
+        data.phase = { type: "relaying", reader: controller };
+        deliver(socket, controller, rest);
+      },
+      pull: () => void socket.resume(),
+      cancel: () => void socket.terminate(),
+    },
+    strategy,
+  );
+  const writable = new WritableStream<Uint8Array>(
+    {
+      write(chunk) {
+        if (data.sink.isClosed) throw new Error(`${data.peer} closed the connection`);
+        data.sink.write(chunk);
+        if (!data.sink.isFull) return undefined;
+        return new Promise<void>((resolve) => (data.onWritable = resolve));
+      },
+      close: () => data.sink.end(),
+      abort: () => void socket.terminate(),
+    },
+    strategy,
+  );
+  return { headers: head.headers, stream: { readable, writable } };
+}
+
+function deliver(
+  socket: Socket<PeerData>,
+  reader: ReadableStreamDefaultController<Uint8Array>,
+  chunk: Uint8Array,
+): void {
+  if (chunk.length === 0) return;
+  reader.enqueue(chunk.slice());
+  if ((reader.desiredSize ?? 0) <= 0) socket.pause();
+}
+
+function collect(
+  socket: Socket<PeerData>,
+  refused: Extract<Phase, { type: "refused" }>,
+  chunk: Uint8Array,
+  resolve: (response: Response) => void,
+): void {
+  refused.chunks.push(chunk.slice());
+  const length = refused.chunks.reduce((sum, each) => sum + each.length, 0);
+  const declared = Number(refused.head.headers.get("content-length") ?? Number.POSITIVE_INFINITY);
+  if (length >= Math.min(declared, refusalBytesMax)) finish(socket, resolve);
+}
+
+/** The peer has ended its direction. */
+function finish(socket: Socket<PeerData>, resolve: (response: Response) => void): void {
+  const { data } = socket;
+  const { phase } = data;
+  if (phase.type === "closed") return;
+  data.phase = { type: "closed" };
+  if (phase.type === "relaying") phase.reader.close();
+  if (phase.type !== "refused") return;
+  const body = concatBytes(phase.chunks);
+  const { status, headers } = phase.head;
+  headers.delete("content-length");
+  headers.delete("transfer-encoding");
+  resolve(new Response(body.subarray(0, refusalBytesMax), { status, headers }));
+  socket.end();
+}

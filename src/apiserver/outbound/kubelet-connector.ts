@@ -1,0 +1,44 @@
+/** Connects to kubelets by TLS, with a client certificate. */
+import { joinHostPort } from "#lib/base/index.ts";
+import { formatHead } from "../listener/request-head.ts";
+import { requestUpgrade } from "./http-upgrade.ts";
+import type { KubeletConnector, KubeletTarget } from "../types.ts";
+
+/** The fields change when certificates are renewed. */
+export interface KubeletConnectorOptions {
+  /** PEM. Kubelets have certificates of `ca` for the name of their node. */
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+export function createKubeletConnector(tls: KubeletConnectorOptions): KubeletConnector {
+  return {
+    // A log that is followed can be silent for hours. A redirect would let a stolen node send this server's certificate to
+    // another kubelet, and read the answer.
+    request: (target, path, init) =>
+      fetch(`https://${hostOf(target)}${path}`, {
+        ...init,
+        timeout: false,
+        redirect: "manual",
+        tls: { ca: tls.ca, cert: tls.cert, key: tls.key, serverName: target.nodeName },
+      } as RequestInit),
+    upgrade(target, path, headers) {
+      const { nodeName, address, port } = target;
+      const { ca, cert, key } = tls;
+      const peer = { hostname: address, port, serverName: nodeName, tls: { ca, cert, key }, peer: "the kubelet" };
+      return requestUpgrade(peer, requestHead(target, path, headers));
+    },
+  };
+}
+
+function hostOf({ address, port }: KubeletTarget): string {
+  return joinHostPort(address, port);
+}
+
+function requestHead(target: KubeletTarget, path: string, headers: Headers): string {
+  const all = new Headers(headers);
+  all.set("host", hostOf(target));
+  all.set("connection", "Upgrade");
+  return formatHead(`GET ${path} HTTP/1.1`, all);
+}

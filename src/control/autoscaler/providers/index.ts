@@ -1,0 +1,26 @@
+/** The providers of machines. A new one is a file, a line here, and a field of `spec.provider`. */
+import type { NodePoolSpec } from "#api/index.ts";
+import type { Member } from "../facts.ts";
+import type { Provider } from "../provider.ts";
+import { commandProvider } from "./command.ts";
+import type { ProviderSettings } from "./join.ts";
+import { localProvider } from "./local.ts";
+import { sshProvider } from "./ssh.ts";
+import { webhookProvider } from "./webhook.ts";
+
+export { removeLocalMachines } from "./local.ts";
+
+/** Passes each call on to the provider that the pool names. */
+export function createProviders(settings: ProviderSettings): Provider {
+  const providers: Readonly<Record<keyof NodePoolSpec["provider"], Provider>> = {
+    command: commandProvider(settings),
+    webhook: webhookProvider(settings),
+    ssh: sshProvider(settings),
+    local: localProvider(settings),
+  };
+  const of = ({ pool }: Member): Provider => providers[Object.keys(pool.spec.provider)[0] as keyof typeof providers];
+  return {
+    create: (member, token, signal) => of(member).create(member, token, signal),
+    delete: (member, signal) => of(member).delete(member, signal),
+  };
+}

@@ -1,0 +1,87 @@
+/** Machines that are network namespaces of this server, on a bridge. They share its processors and its memory. */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { cidrOf, Semaphore } from "#lib/base/index.ts";
+import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import { localNetwork } from "../hosts.ts";
+import type { Provider } from "../provider.ts";
+import { joinArguments, type ProviderSettings, quote, run, startScript, stopScript } from "./join.ts";
+
+/** Also the name of the table of nf_tables. */
+const bridge = "kubun-local";
+
+type Settings = Pick<ProviderSettings, "folder" | "agentCommand">;
+
+const machinesIn = ({ folder }: Settings): string => join(folder, "local");
+const namespaceOf = (name: string): string => `kubun-${name}`;
+
+const agentOf = (settings: Settings, name: string) => ({
+  agent: ["nsenter", `--net=/run/netns/${namespaceOf(name)}`, "--", ...settings.agentCommand],
+  folder: join(machinesIn(settings), name),
+});
+
+export function localProvider(settings: ProviderSettings): Provider {
+  const wiring = new Semaphore(1);
+  return {
+    async create(member, token, signal) {
+      const { name, host = "" } = member.machine;
+      if (!Bun.which("ip")) throw new Error("the program ip is missing; install iproute2");
+      await wiring.run(() => run(["sh", "-e"], { input: connectScript(name, host), signal }));
+      masquerade();
+      const pods = ["--max-pods", String(member.pool.spec.capacity["pods"] ?? 110)];
+      const input = startScript(agentOf(settings, name), [...joinArguments(settings, member), ...pods], token);
+      await run(["sh", "-e"], { input, signal });
+    },
+    delete: ({ machine }, signal) => run(["sh", "-e"], { input: removeScript(settings, machine.name), signal }),
+  };
+}
+
+/** For `agent reset`. */
+export async function removeLocalMachines(settings: Settings): Promise<void> {
+  if (!existsSync(machinesIn(settings))) return;
+  const machines = readdirSync(machinesIn(settings)).map((name) => removeScript(settings, name));
+  await run(["sh", "-e"], { input: [...machines, `ip link delete ${bridge} 2>/dev/null || true`].join("\n") });
+  using socket = new NftSocket();
+  socket.commit(new NftBatch().addTable(bridge).deleteTable(bridge));
+}
+
+function connectScript(name: string, host: string): string {
+  const namespace = quote([namespaceOf(name)]);
+  const device = `kubun-local${host.split(".").at(-1)}`;
+  return `
+    if ! ip link show ${bridge} >/dev/null 2>&1; then
+      ip link add ${bridge} address 02:6b:75:62:00:01 type bridge
+      ip address add ${localNetwork.gateway}/24 dev ${bridge}
+      ip link set ${bridge} up
+    fi
+    if [ ! -e /run/netns/${namespace} ]; then
+      ip netns add ${namespace}
+      ip link delete ${device} 2>/dev/null || true
+      ip link add ${device} master ${bridge} up type veth peer name eth0 netns ${namespace}
+      printf '%s\\n' 'link set lo up' 'address add ${host}/24 dev eth0' 'link set eth0 up' \\
+        'route add default via ${localNetwork.gateway}' | ip -netns ${namespace} -batch -
+    fi`;
+}
+
+function removeScript(settings: Settings, name: string): string {
+  const namespace = quote([namespaceOf(name)]);
+  // After a reboot the namespace is gone. The reset needs one, or it would remove the rules of the server.
+  return `
+    [ -e /run/netns/${namespace} ] || ip netns add ${namespace}
+    ${stopScript(agentOf(settings, name))}
+    ip netns delete ${namespace}`;
+}
+
+/** Lets the machines reach registries, which have no route back to them. */
+function masquerade(): void {
+  const network = cidrOf(localNetwork.cidr);
+  const batch = new NftBatch().addTable(bridge).deleteTable(bridge).addTable(bridge);
+  batch.addChain(bridge, "out", { type: "nat", hook: "postrouting", priority: 100 });
+  batch.addRule(bridge, "out", [
+    ...nft.inNetwork("source", "==", network),
+    ...nft.inNetwork("destination", "!=", network),
+    nft.masquerade(),
+  ]);
+  using socket = new NftSocket();
+  socket.commit(batch);
+}

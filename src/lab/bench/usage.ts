@@ -1,0 +1,33 @@
+/** Processor time and memory of this process. */
+import type { Clock } from "#lib/base/index.ts";
+
+export interface Usage {
+  /** User and system time of all threads. */
+  readonly cpuMicroseconds: number;
+  readonly peakRssMegabytes: number;
+}
+
+/** Interval between readings. Each takes a millisecond or more. */
+const sampleMs = 1_000;
+
+export function rssMegabytes(): number {
+  return process.memoryUsage.rss() / 2 ** 20;
+}
+
+export function watchUsage(clock: Clock): { stop(): Usage } {
+  const before = process.cpuUsage();
+  let peakRssMegabytes = 0;
+  let cancel = () => {};
+  const sample = () => {
+    peakRssMegabytes = Math.max(peakRssMegabytes, rssMegabytes());
+    cancel = clock.after(sampleMs, sample);
+  };
+  sample();
+  return {
+    stop() {
+      cancel();
+      const { user, system } = process.cpuUsage(before);
+      return { cpuMicroseconds: user + system, peakRssMegabytes: Math.max(peakRssMegabytes, rssMegabytes()) };
+    },
+  };
+}

@@ -1,0 +1,39 @@
+/** Calls to plugins that listen on a Unix socket. */
+import type { World } from "#lib/base/index.ts";
+import type { ClientMethod } from "../client-connection.ts";
+import type { Init } from "../proto.ts";
+import { RpcError } from "../status.ts";
+import { connectGrpc } from "./connect.ts";
+
+export interface SocketCall {
+  readonly path: string;
+  readonly timeoutMs: number;
+}
+
+/**
+ * One call on a connection of its own, because such calls are rare and plugins are replaced. Rejects with an RpcError, or
+ * when no plugin listens.
+ */
+export async function callSocket<Request, Response>(
+  world: Pick<World, "clock">,
+  { path, timeoutMs }: SocketCall,
+  method: ClientMethod<Request, Response>,
+  request: Init<Request>,
+): Promise<Response> {
+  const gone = Promise.withResolvers<never>();
+  // After the answer, the end of the connection is no error.
+  gone.promise.catch(() => undefined);
+  const address = { hostname: "localhost", port: 0, path, tls: undefined };
+  const connection = await connectGrpc({ world, ...address, onClosed: gone.reject });
+  const late = new RpcError("DeadlineExceeded", "context deadline exceeded");
+  const cancel = world.clock.after(timeoutMs, () => gone.reject(late));
+  try {
+    const answer = new Promise<Response>((resolve, reject) => {
+      connection.unary(method, request, (error, response) => (error ? reject(error) : resolve(response!)));
+    });
+    return await Promise.race([answer, gone.promise]);
+  } finally {
+    cancel();
+    connection.close();
+  }
+}

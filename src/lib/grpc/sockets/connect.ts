@@ -1,0 +1,199 @@
+/** A gRPC client's connection over TCP, plain or with TLS, or over a Unix socket. */
+import type { Socket, SocketHandler } from "bun";
+import { checkServerIdentity } from "node:tls";
+import type { PeerCertificate } from "node:tls";
+import { joinHostPort, type World } from "#lib/base/index.ts";
+import { ClientConnection } from "../client-connection.ts";
+import type { CallEvents, ClientCall, ClientMethod } from "../client-connection.ts";
+import type { Init } from "../proto.ts";
+import { alpnHttp2, SocketWriter } from "./socket-writer.ts";
+import type { RpcError } from "../status.ts";
+
+export interface ClientTls {
+  /** PEM. Absent: the authorities that the machine trusts. */
+  readonly ca?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+export interface ConnectOptions {
+  readonly world: Pick<World, "clock">;
+  readonly hostname: string;
+  readonly port: number;
+  /** Path of a Unix socket to use. Host name and port then only appear in the requests. */
+  readonly path?: string;
+  readonly tls: ClientTls | undefined;
+  /** No new calls are possible. Called once, after the calls that fail with the connection. */
+  readonly onClosed: (reason: Error) => void;
+}
+
+export interface GrpcConnection {
+  call<Request, Response>(method: ClientMethod<Request, Response>, events: CallEvents<Response>): ClientCall<Request>;
+  unary<Request, Response>(
+    method: ClientMethod<Request, Response>,
+    request: Init<Request>,
+    onDone: (error: RpcError | undefined, response: Response | undefined) => void,
+  ): () => void;
+  /** Closes the connection when all its calls have ended. There must be no new calls. Idempotent. */
+  retire(): void;
+  /** Fails all calls. Idempotent. */
+  close(): void;
+}
+
+/** For connecting, TLS handshake included. */
+export const connectTimeoutMs = 5_000;
+/** While there are calls, a ping is sent in this interval. The server must answer it within the same time. */
+const pingIntervalMs = 10_000;
+
+interface State {
+  readonly connection: ClientConnection;
+  readonly writer: SocketWriter<State>;
+}
+
+export function connectGrpc(options: ConnectOptions): Promise<GrpcConnection> {
+  return new Promise((resolve, reject) => {
+    let connected: Socket<State> | undefined;
+    let hasPong = true;
+    let isOpen = false;
+    let isClosed = false;
+    let isGoingAway = false;
+    const stop = (reason: Error): void => {
+      if (isClosed) return;
+      isClosed = true;
+      cancelTimer();
+      connected?.data.connection.fail(reason);
+      connected?.terminate();
+      if (isOpen) options.onClosed(reason);
+      else reject(reason);
+    };
+    let cancelTimer = options.world.clock.after(connectTimeoutMs, () => stop(new Error("connecting took too long")));
+    const keepAlive = (): void => {
+      cancelTimer = options.world.clock.after(pingIntervalMs, () => {
+        if (!hasPong) return stop(new Error("the server does not answer any more"));
+        const connection = connected!.data.connection;
+        if (isGoingAway && connection.callCount === 0) return stop(new Error("the server has gone away"));
+        if (connection.callCount > 0) {
+          hasPong = false;
+          connection.ping();
+        }
+        keepAlive();
+      });
+    };
+    const opened = (socket: Socket<State>): void => {
+      const { connection, writer } = socket.data;
+      isOpen = true;
+      cancelTimer();
+      keepAlive();
+      writer.flush();
+      resolve({
+        call: (method, events) => connection.call(method, events),
+        unary: (method, request, onDone) => connection.unary(method, request, onDone),
+        retire: () => {
+          isGoingAway = true;
+          if (connection.callCount === 0) stop(new Error("the connection was closed"));
+        },
+        close: () => stop(new Error("the connection was closed")),
+      });
+    };
+    const events = {
+      onGoAway: () => {
+        if (!isOpen || isClosed) return;
+        // Open calls may finish. New calls need another connection.
+        isGoingAway = true;
+        isOpen = false;
+        options.onClosed(new Error("the server is going away"));
+      },
+      onError: (error: Error) => stop(error),
+      onPong: () => void (hasPong = true),
+    };
+    const handler: SocketHandler<State> = {
+      open(socket) {
+        connected = socket;
+        socket.data = newState(socket, options, events);
+        if (isClosed) return socket.terminate();
+        socket.setNoDelay(true);
+        socket.setKeepAlive(true, pingIntervalMs);
+        if (options.tls === undefined) opened(socket);
+      },
+      handshake(socket, _isOk, authorizationError) {
+        const problem = tlsProblem(socket, options.hostname, authorizationError);
+        if (problem === undefined) opened(socket);
+        else stop(problem);
+      },
+      data(socket, chunk) {
+        socket.data.connection.receive(chunk);
+        socket.data.writer.flush();
+      },
+      drain: (socket) => socket.data.writer.drained(),
+      error: (_socket, error) => stop(error),
+      end: (socket) => void socket.end(),
+      close(socket) {
+        socket.data.writer.closed();
+        stop(new Error("the server closed the connection"));
+        socket.data.connection.fail(new Error("the server closed the connection"));
+      },
+      connectError: (_socket, error) => stop(error),
+    };
+    const { hostname, port, path, tls } = options;
+    const connecting =
+      path === undefined
+        ? Bun.connect<State>({
+            hostname,
+            port,
+            ...(tls === undefined ? {} : { tls: tlsOptions(hostname, tls) }),
+            socket: handler,
+          })
+        : Bun.connect<State>({ unix: path, socket: handler });
+    connecting.catch((error: unknown) => stop(error instanceof Error ? error : new Error(String(error))));
+  });
+}
+
+function tlsOptions(hostname: string, tls: ClientTls): object {
+  return {
+    ...(tls.ca === undefined ? {} : { ca: tls.ca }),
+    ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),
+    serverName: hostname,
+    rejectUnauthorized: true,
+    ALPNProtocols: alpnHttp2,
+  };
+}
+
+/** Bun reports a successful handshake also for an invalid certificate, so it is checked here. */
+function tlsProblem(socket: Socket<State>, hostname: string, authorizationError: Error | null): Error | undefined {
+  if (authorizationError !== null) {
+    return new Error(`the server's certificate is not valid: ${authorizationError.message}`);
+  }
+  if (!socket.authorized) return new Error("the server's certificate is not valid");
+  return checkServerIdentity(hostname, socket.getPeerCertificate() as unknown as PeerCertificate);
+}
+
+function newState(
+  socket: Socket<State>,
+  { hostname, port, tls }: ConnectOptions,
+  events: { readonly onGoAway: () => void; readonly onError: (error: Error) => void; readonly onPong: () => void },
+): State {
+  let isOver = false;
+  const connection = new ClientConnection({
+    authority: joinHostPort(hostname, port),
+    scheme: tls === undefined ? "http" : "https",
+    onOutput: () => writer.schedule(),
+    ...events,
+    onError: (error) => {
+      isOver = true;
+      events.onError(error);
+    },
+  });
+  const writer = new SocketWriter(socket, {
+    get output() {
+      return connection.output;
+    },
+    get isIdle() {
+      return connection.callCount === 1;
+    },
+    get isOver() {
+      return isOver;
+    },
+    sent: (count) => connection.sent(count),
+  });
+  return { connection, writer };
+}

@@ -1,0 +1,170 @@
+/** A gRPC server on a TCP port, plain or with TLS and client certificates, or on a Unix socket. */
+import type { Socket } from "bun";
+import { type ListenAddress, type Logger, reopenListener, tlsCiphers } from "#lib/base/index.ts";
+import type { Method } from "../method.ts";
+import { ServerConnection } from "../server-connection.ts";
+import { alpnHttp2, SocketWriter } from "./socket-writer.ts";
+import { RpcError } from "../status.ts";
+
+export interface GrpcServerOptions {
+  readonly address: string;
+  /** 0 for any free one. */
+  readonly port: number;
+  /** Of a Unix socket to use instead of address and port. */
+  readonly path?: string;
+  /** PEM. Clients need a certificate of `clientCa`. Undefined: plain TCP without authentication. */
+  readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;
+  readonly methods: ReadonlyMap<string, Method>;
+  readonly log: Logger;
+}
+
+export interface GrpcServer {
+  readonly port: number;
+  /** New connections use these certificates; existing ones are not affected. */
+  reload(tls: GrpcServerOptions["tls"]): void;
+  /** Lets unary calls finish, ends streams, closes all connections. Idempotent. */
+  close(): Promise<void>;
+}
+
+/** Further connections are closed at once. */
+const connectionsMax = 10_000;
+const handshakeSeconds = 15;
+/** TCP keep-alive, to detect clients whose machine is gone. */
+const keepAliveMs = 30_000;
+/** Time for open calls when the server closes. */
+const closeMs = 3_000;
+
+interface Client {
+  readonly connection: ServerConnection;
+  readonly writer: SocketWriter<Client>;
+  isSecure: boolean;
+  /** Data that arrived before Bun reported the handshake. */
+  early: Uint8Array[];
+  isPaused: boolean;
+}
+
+/** Throws when the address cannot be had. */
+export function listenGrpc(options: GrpcServerOptions): GrpcServer {
+  const clients = new Set<Socket<Client>>();
+  let closing: Promise<void> | undefined;
+  let onEmpty: (() => void) | undefined;
+  const sockets: Bun.SocketHandler<Client> = {
+    open(socket) {
+      socket.data = newClient(socket, options);
+      if (clients.size >= connectionsMax) return socket.terminate();
+      clients.add(socket);
+      socket.setNoDelay(true);
+      socket.setKeepAlive(true, keepAliveMs);
+      if (options.tls === undefined) socket.data.isSecure = true;
+      else socket.timeout(handshakeSeconds);
+      if (socket.data.isSecure) socket.data.writer.flush();
+    },
+    handshake(socket) {
+      const { data } = socket;
+      // Bun accepts the handshake with any client certificate, so it is checked here.
+      if (!socket.authorized || socket.getPeerCertificate() === null) {
+        options.log.info("a gRPC client without a valid certificate was turned away", {
+          address: socket.remoteAddress,
+        });
+        return socket.terminate();
+      }
+      socket.timeout(0);
+      data.isSecure = true;
+      const early = data.early;
+      data.early = [];
+      for (const chunk of early) data.connection.receive(chunk);
+      data.writer.flush();
+    },
+    data(socket, chunk) {
+      const { data } = socket;
+      if (!data.isSecure) {
+        data.early.push(chunk.slice());
+        return;
+      }
+      data.connection.receive(chunk);
+      data.writer.flush();
+      // No more requests are read from a client that does not read its answers.
+      if (data.writer.isBlocked && !data.isPaused) {
+        data.isPaused = true;
+        socket.pause();
+      }
+    },
+    drain(socket) {
+      const { data } = socket;
+      data.writer.drained();
+      if (data.isPaused && !data.writer.isBlocked) {
+        data.isPaused = false;
+        socket.resume();
+      }
+    },
+    timeout: (socket) => socket.terminate(),
+    error: (socket) => void socket.terminate(),
+    end: (socket) => void socket.end(),
+    close(socket) {
+      clients.delete(socket);
+      socket.data.writer.closed();
+      socket.data.connection.closed();
+      if (clients.size === 0) onEmpty?.();
+    },
+  };
+  const listen = (address: ListenAddress, tls: GrpcServerOptions["tls"]) =>
+    Bun.listen<Client>({ ...address, ...(tls && { tls: tlsOptions(tls) }), socket: sockets });
+  const onSocket = options.path === undefined ? undefined : Bun.listen<Client>({ unix: options.path, socket: sockets });
+  let listener = onSocket ? undefined : listen({ hostname: options.address, port: options.port }, options.tls);
+  const { hostname = "", port = 0 } = listener ?? {};
+  const close = async (): Promise<void> => {
+    (listener ?? onSocket)!.stop();
+    const reason = new RpcError("Unavailable", "the server is stopping");
+    for (const { data } of clients) data.connection.shutDown(reason);
+    if (clients.size === 0) return;
+    await new Promise<void>((resolve) => {
+      onEmpty = resolve;
+      const timer = setTimeout(() => {
+        for (const socket of clients) socket.terminate();
+      }, closeMs);
+      onEmpty = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  };
+  return {
+    port,
+    reload(tls) {
+      if (closing !== undefined || listener === undefined) return;
+      listener = reopenListener(listener, { hostname, port }, (address) => listen(address, tls));
+    },
+    close: () => (closing ??= close()),
+  };
+}
+
+const tlsOptions = ({ key, cert, clientCa }: NonNullable<GrpcServerOptions["tls"]>) => ({
+  key,
+  cert,
+  ca: clientCa,
+  requestCert: true,
+  rejectUnauthorized: false,
+  ciphers: tlsCiphers,
+  ALPNProtocols: alpnHttp2,
+});
+
+function newClient(socket: Socket<Client>, options: GrpcServerOptions): Client {
+  const connection = new ServerConnection({
+    methods: options.methods,
+    log: options.log,
+    onOutput: () => writer.schedule(),
+  });
+  const writer = new SocketWriter(socket, {
+    get output() {
+      return connection.output;
+    },
+    get isIdle() {
+      return connection.isIdle;
+    },
+    get isOver() {
+      return connection.isOver;
+    },
+    sent: (count) => connection.sent(count),
+  });
+  return { connection, writer, isSecure: false, early: [], isPaused: false };
+}

@@ -1,0 +1,288 @@
+/** The system calls that Bun and Node have no function for, one small function each. */
+import { Arena, systemCall, SystemCallError, trySystemCall } from "./system-call.ts";
+import {
+  AT_EMPTY_PATH,
+  AT_FDCWD,
+  AT_RECURSIVE,
+  errnos,
+  F_DUPFD_CLOEXEC,
+  FSCONFIG_CMD_CREATE,
+  FSCONFIG_SET_STRING,
+  MNT_DETACH,
+  MOUNT_ATTR,
+  O,
+  OPEN_TREE_CLONE,
+  RESOLVE,
+  TIOCGPTPEER,
+  TIOCSPTLCK,
+  TIOCSWINSZ,
+  WNOHANG,
+} from "./numbers.ts";
+
+export interface MountRequest {
+  readonly source: string;
+  readonly target: string;
+  readonly type?: string;
+  readonly flags?: number;
+  readonly data?: string;
+}
+
+export function mount(request: MountRequest): void {
+  const arena = new Arena();
+  systemCall(
+    "mount",
+    `mount ${request.type ?? request.source} on ${request.target}`,
+    arena.string(request.source),
+    arena.string(request.target),
+    request.type === undefined ? 0 : arena.string(request.type),
+    request.flags ?? 0,
+    request.data === undefined ? 0 : arena.string(request.data),
+  );
+  arena.release();
+}
+
+/** Detaches a mount at once, also while it is in use. Returns false when nothing is mounted there. */
+export function unmount(target: string): boolean {
+  const arena = new Arena();
+  const result = trySystemCall("umount2", arena.string(target), MNT_DETACH);
+  arena.release();
+  if (result === -errnos.EINVAL || result === -errnos.ENOENT) return false;
+  if (result < 0) throw new SystemCallError(`unmount ${target}`, -result);
+  return true;
+}
+
+export function unshare(flags: number): void {
+  systemCall("unshare", "unshare", flags);
+}
+
+export function setNamespace(fd: number, type: number): void {
+  systemCall("setns", "setns", fd, type);
+}
+
+export interface MountAttributes {
+  readonly set: number;
+  readonly propagation: number;
+  /** `MOUNT_ATTR.RDONLY` also applies to the mounts below the root. */
+  readonly isRecursiveReadOnly?: boolean | undefined;
+  /** A user namespace. The files belong to the users to whom it maps their owners. */
+  readonly userNamespace?: number | undefined;
+}
+
+/**
+ * Opens `path` as a reference (O_PATH), close-on-exec. Fails with ELOOP when any part of the path is a symbolic link.
+ */
+export function openWithoutSymlinks(path: string): number {
+  const arena = new Arena();
+  const how = arena.words([BigInt(O.PATH | O.CLOEXEC), 0n, BigInt(RESOLVE.NO_SYMLINKS | RESOLVE.NO_MAGICLINKS)]);
+  const fd = systemCall("openat2", `open ${path}`, AT_FDCWD, arena.string(path), how, 24);
+  arena.release();
+  return fd;
+}
+
+/** A detached copy of the mount (and those below it) at `path` or of an open file; the fd is close-on-exec. */
+export function cloneMountTree(of: string | number, attributes: MountAttributes): number {
+  const arena = new Arena();
+  const isPath = typeof of === "string";
+  const fd = systemCall(
+    "open_tree",
+    `open ${of}`,
+    isPath ? AT_FDCWD : of,
+    arena.string(isPath ? of : ""),
+    OPEN_TREE_CLONE | O.CLOEXEC | AT_RECURSIVE | (isPath ? 0 : AT_EMPTY_PATH),
+  );
+  try {
+    // Read-only applies to the copy's root mount only, as with a remount. The other attributes apply to the whole tree.
+    const readOnly = attributes.isRecursiveReadOnly ? 0 : attributes.set & MOUNT_ATTR.RDONLY;
+    if (readOnly !== 0) setMountAttributes(fd, "set attributes", { set: readOnly, propagation: 0 }, 0);
+    const what = attributes.userNamespace === undefined ? "set attributes" : `translate the owners of files in ${of}`;
+    setMountAttributes(fd, what, { ...attributes, set: attributes.set & ~readOnly }, AT_RECURSIVE);
+    return fd;
+  } catch (error) {
+    systemCall("close", "close", fd);
+    throw error;
+  }
+}
+
+function setMountAttributes(fd: number, what: string, attributes: MountAttributes, flags: number): void {
+  const arena = new Arena();
+  const { set, propagation, userNamespace } = attributes;
+  const all = userNamespace === undefined ? set : set | MOUNT_ATTR.IDMAP;
+  const words = arena.words([BigInt(all), 0n, BigInt(propagation), BigInt(userNamespace ?? 0)]);
+  systemCall("mount_setattr", what, fd, arena.string(""), AT_EMPTY_PATH | flags, words, 32);
+  arena.release();
+}
+
+/** Makes the kernel load the module of a file system, if it has one. */
+export function loadFileSystem(type: string): void {
+  const arena = new Arena();
+  const context = trySystemCall("fsopen", arena.string(type), 1);
+  if (context >= 0) systemCall("close", "close", context);
+  arena.release();
+}
+
+/** A detached new file system; the fd is close-on-exec. Option values are limited to 255 bytes by the kernel. */
+export function createFileSystem(type: string, options: Readonly<Record<string, string>>, attributes: number): number {
+  const arena = new Arena();
+  const context = systemCall("fsopen", `fsopen ${type}`, arena.string(type), 1);
+  try {
+    for (const [key, value] of Object.entries(options)) {
+      systemCall(
+        "fsconfig",
+        `${type} option ${key}`,
+        context,
+        FSCONFIG_SET_STRING,
+        arena.string(key),
+        arena.string(value),
+      );
+    }
+    systemCall("fsconfig", `create ${type}`, context, FSCONFIG_CMD_CREATE, 0, 0, 0);
+    return systemCall("fsmount", `fsmount ${type}`, context, 1, attributes);
+  } finally {
+    systemCall("close", "close", context);
+    arena.release();
+  }
+}
+
+/** Opens relative to a directory fd (which may be a detached mount). */
+export function openAt(directory: number, path: string, flags: number): number {
+  const arena = new Arena();
+  const fd = systemCall("openat", `open ${path}`, directory, arena.string(path), flags | O.CLOEXEC, 0);
+  arena.release();
+  return fd;
+}
+
+/** [read end, write end], both close-on-exec. */
+export function pipe(): readonly [number, number] {
+  const arena = new Arena();
+  const ends = new Int32Array(2);
+  systemCall("pipe2", "pipe", arena.bytes(ends), O.CLOEXEC);
+  arena.release();
+  return [ends[0]!, ends[1]!];
+}
+
+export interface Terminal {
+  readonly controller: number;
+  /** The descriptor for the process. */
+  readonly peer: number;
+}
+
+/**
+ * Creates a pseudo-terminal in the devpts instance whose root is `directory`. In the container's own instance, `tty`
+ * and `/dev/pts/N` agree. The peer is opened through the controller, never by path.
+ */
+export function openTerminal(directory: number): Terminal {
+  const controller = openAt(directory, "ptmx", O.RDWR | O.NOCTTY | O.NONBLOCK);
+  const arena = new Arena();
+  try {
+    systemCall("ioctl", "unlock terminal", controller, TIOCSPTLCK, arena.bytes(new Int32Array(1)));
+    const peer = systemCall("ioctl", "open terminal peer", controller, TIOCGPTPEER, O.RDWR | O.NOCTTY | O.CLOEXEC);
+    return { controller, peer };
+  } catch (error) {
+    systemCall("close", "close", controller);
+    throw error;
+  } finally {
+    arena.release();
+  }
+}
+
+/**
+ * Another descriptor for the same file, close-on-exec. Bun's event loop accepts each descriptor for one purpose only.
+ */
+export function duplicate(fd: number, lowest = 3): number {
+  return systemCall("fcntl", "duplicate file", fd, F_DUPFD_CLOEXEC, lowest);
+}
+
+/** A counter (eventfd), close-on-exec. It becomes readable when eight bytes other than zero are written to it. */
+export function createEventFile(): number {
+  return systemCall("eventfd2", "eventfd", 0, O.CLOEXEC);
+}
+
+export function resizeTerminal(controller: number, size: { readonly columns: number; readonly rows: number }): void {
+  const arena = new Arena();
+  trySystemCall("ioctl", controller, TIOCSWINSZ, arena.bytes(new Uint16Array([size.rows, size.columns, 0, 0])));
+  arena.release();
+}
+
+/** False when the process is gone. */
+export function kill(pid: number, signal: number): boolean {
+  const result = trySystemCall("kill", pid, signal);
+  if (result === -errnos.ESRCH) return false;
+  if (result < 0) throw new SystemCallError(`kill ${pid}`, -result);
+  return true;
+}
+
+/** Collects one child that has ended, without waiting. Undefined when there is none. */
+export function reapChild(): { readonly pid: number; readonly status: number } | undefined {
+  const arena = new Arena();
+  const status = new Int32Array(1);
+  const pid = trySystemCall("wait4", -1, arena.bytes(status), WNOHANG, 0);
+  arena.release();
+  return pid > 0 ? { pid, status: status[0]! } : undefined;
+}
+
+export function processControl(option: number, value: number): void {
+  systemCall("prctl", `prctl ${option}`, option, value, 0, 0, 0);
+}
+
+export function changeRoot(path: string): void {
+  const arena = new Arena();
+  systemCall("chroot", `chroot ${path}`, arena.string(path));
+  arena.release();
+}
+
+export function makeNode(path: string, mode: number, device = 0): void {
+  const arena = new Arena();
+  systemCall("mknodat", `mknod ${path}`, AT_FDCWD, arena.string(path), mode, device);
+  arena.release();
+}
+
+/** Does not follow a final symbolic link. */
+export function setExtendedAttribute(path: string, name: string, value: Uint8Array): void {
+  const arena = new Arena();
+  const bytes = arena.bytes(value);
+  systemCall("lsetxattr", `set ${name} of ${path}`, arena.string(path), arena.string(name), bytes, value.byteLength, 0);
+  arena.release();
+}
+
+export function getExtendedAttribute(path: string, name: string): Uint8Array | undefined {
+  const arena = new Arena();
+  const buffer = new Uint8Array(4096);
+  const length = trySystemCall(
+    "lgetxattr",
+    arena.string(path),
+    arena.string(name),
+    arena.bytes(buffer),
+    buffer.byteLength,
+  );
+  arena.release();
+  return length < 0 ? undefined : buffer.slice(0, length);
+}
+
+/** An anonymous file, e.g. for text that another library wants to read by path. */
+export function createMemoryFile(name: string): number {
+  const arena = new Arena();
+  const fd = systemCall("memfd_create", "memfd_create", arena.string(name), 1);
+  arena.release();
+  return fd;
+}
+
+/** Device number as the kernel wants it in mknod. */
+export function deviceNumber(major: number, minor: number): number {
+  return (minor & 0xff) | ((major & 0xfff) << 8) | ((minor & ~0xff) << 12);
+}
+
+/** Writes everything of one file system to disk. */
+export function syncFileSystem(fd: number): void {
+  systemCall("syncfs", "syncfs", fd);
+}
+
+/** Whether a time server keeps the clock right, as `timedatectl` decides it: the estimated error is below its maximum. */
+export function isClockSynchronized(): boolean {
+  const timexBytes = 208;
+  const maxErrorAt = 24;
+  const unsynchronizedMicroseconds = 16_000_000n;
+  const timex = new Uint8Array(timexBytes);
+  const arena = new Arena();
+  systemCall("adjtimex", "read the state of the clock", arena.bytes(timex));
+  return new DataView(timex.buffer).getBigInt64(maxErrorAt, true) < unsynchronizedMicroseconds;
+}

@@ -1,0 +1,59 @@
+import { readFile, realpath } from "node:fs/promises";
+import { basename, dirname, join } from "node:path/posix";
+import { MS } from "./numbers.ts";
+import { mount, unmount } from "./calls.ts";
+
+/** All mount points of this process. */
+export async function mountPoints(): Promise<readonly string[]> {
+  return (await mounts()).map(({ point }) => point);
+}
+
+/** File systems whose calls wait for a server or a process, and do so for ever when that is gone. */
+const remoteTypes = /^(nfs4?|cifs|smb3|ceph|9p|virtiofs|lustre|afs|fuse.*)$/;
+
+/** Those of the absolute `paths` that lie on a remote file system. Symbolic links are not followed. */
+export async function pathsOnRemoteFileSystems(paths: readonly string[]): Promise<readonly string[]> {
+  const remote = (await mounts()).filter(({ type }) => remoteTypes.test(type));
+  return paths.filter((path) => remote.some(({ point }) => `${path}/`.startsWith(`${point}/`)));
+}
+
+/** mountinfo escapes spaces and some other characters of paths as octal numbers. */
+async function mounts(): Promise<
+  readonly { readonly point: string; readonly type: string; readonly isShared: boolean }[]
+> {
+  const table = await readFile("/proc/self/mountinfo", "utf8");
+  const unescape = (text: string) =>
+    text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(parseInt(digits, 8)));
+  return [...table.matchAll(/^(?:\S+ ){4}(\S+) .*? - (\S+)/gm)].map(([line, point = "", type = ""]) => ({
+    point: unescape(point),
+    type,
+    isShared: line.includes(" shared:"),
+  }));
+}
+
+const isBelow = (path: string, root: string) => path === root || root === "/" || path.startsWith(`${root}/`);
+
+/**
+ * The mount points at and below `path`. Links in its parents are followed. `path` itself is not looked at, because the
+ * file system there may hang.
+ */
+export async function mountPointsBelow(path: string): Promise<readonly string[]> {
+  const real = join(await realpath(dirname(path)).catch(() => dirname(path)), basename(path));
+  return (await mountPoints()).filter((each) => isBelow(each, real));
+}
+
+/** Unmounts `path` and everything below it. */
+export async function unmountTree(path: string): Promise<void> {
+  // Inner mounts first.
+  for (const point of (await mountPointsBelow(path)).toSorted((left, right) => right.length - left.length))
+    unmount(point);
+}
+
+/** Makes the mount that holds `path` shared, as systemd does with all mounts. Does nothing for a missing path. */
+export async function shareMountOf(path: string): Promise<void> {
+  const real = await realpath(path).catch(() => undefined);
+  if (real === undefined) return;
+  const above = (await mounts()).filter(({ point }) => isBelow(real, point));
+  const holder = above.toSorted((left, right) => left.point.length - right.point.length).at(-1);
+  if (holder && !holder.isShared) mount({ source: "none", target: holder.point, flags: MS.SHARED });
+}

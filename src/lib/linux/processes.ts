@@ -1,0 +1,74 @@
+/** Processes that need not be children of this one. Pids are reused, so they are never trusted alone. */
+import { closeSync, readFileSync } from "node:fs";
+import { errnos, signals } from "./numbers.ts";
+import { systemCall, SystemCallError, trySystemCall } from "./system-call.ts";
+
+/** Names one process for ever, and may be stored. */
+export interface ProcessIdentity {
+  readonly pid: number;
+  /** The boot of the machine, and the clock tick of it in which the process started. */
+  readonly birth: string;
+}
+
+/** Fields 3, 20 and 22 of `/proc/<pid>/stat` (proc_pid_stat(5)), counted from the one behind the name of the program. */
+const fields = { state: 0, threads: 17, startTime: 19 };
+let bootId: string | undefined;
+
+/** Undefined when the process has ended, even if it has not been reaped. */
+export function identifyProcess(pid: number): ProcessIdentity | undefined {
+  let stat: string;
+  try {
+    stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+  const values = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  // The state is that of the first thread. Files stay open until the last one has ended.
+  if (["Z", "X"].includes(values[fields.state] ?? "") && Number(values[fields.threads]) <= 1) return undefined;
+  bootId ??= readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
+  return { pid, birth: `${bootId}/${values[fields.startTime]}` };
+}
+
+export function isAlive(identity: ProcessIdentity | undefined): identity is ProcessIdentity {
+  return identity !== undefined && identifyProcess(identity.pid)?.birth === identity.birth;
+}
+
+/** A descriptor for the process (pidfd), close-on-exec. Undefined when it has ended. */
+export function openProcess(identity: ProcessIdentity | undefined): number | undefined {
+  if (!isAlive(identity)) return undefined;
+  const handle = trySystemCall("pidfd_open", identity.pid, 0);
+  if (handle === -errnos.ESRCH) return undefined;
+  if (handle < 0) throw new SystemCallError(`open process ${identity.pid}`, -handle);
+  if (isAlive(identity)) return handle;
+  closeSync(handle);
+  return undefined;
+}
+
+/** Does nothing when the process has ended. */
+export function signalProcess(identity: ProcessIdentity | undefined, signal: number = signals.SIGKILL): void {
+  const handle = openProcess(identity);
+  if (handle === undefined) return;
+  trySystemCall("pidfd_send_signal", handle, signal, 0, 0);
+  closeSync(handle);
+}
+
+/**
+ * Copies of open files of another process, close-on-exec: all of them or none. `handle` is from `openProcess`, `fds`
+ * gives the number of each file in that process.
+ */
+export function copyFiles<Name extends string>(
+  handle: number,
+  fds: Readonly<Partial<Record<Name, number>>>,
+): Record<Name, number> {
+  const copies: Record<string, number> = {};
+  try {
+    for (const [name, fd] of Object.entries<number | undefined>(fds)) {
+      if (fd !== undefined) copies[name] = systemCall("pidfd_getfd", `copy file ${fd} of a process`, handle, fd, 0);
+    }
+    return copies;
+  } catch (error) {
+    for (const copy of Object.values(copies)) closeSync(copy);
+    throw error;
+  }
+}

@@ -1,0 +1,70 @@
+/** The network device for an address, and ARP or neighbour discovery on it. */
+import { cidrHas, cidrOf, familyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
+import { joinMulticastGroup, PacketSocket } from "#lib/linux/io.ts";
+import { type Link, RouteSocket } from "#lib/netlink/index.ts";
+import type { NeighbourDevice } from "./announcer.ts";
+import { broadcast, decodeArp, encodeArp, etherTypeArp } from "./arp.ts";
+import { decodeNdp, encodeNdp, etherTypeIpv6, ndpFilter, solicitedNodeGroup } from "./ndp.ts";
+import type { NeighbourPacket } from "./packets.ts";
+
+const ethernetAddressBytes = 6;
+
+/** Undefined when no route leads to the address, or none over Ethernet. */
+export function neighbourDeviceFor(address: string): string | undefined {
+  using route = new RouteSocket();
+  const [best] = route
+    .routes(familyOf(address))
+    .map(({ destination, interfaceIndex }) => ({ cidr: cidrOf(destination), interfaceIndex }))
+    .filter(({ cidr }) => cidrHas(cidr, address))
+    .sort((a, b) => b.cidr.prefixLength - a.cidr.prefixLength);
+  const link = route.links().find(({ index }) => index === best?.interfaceIndex);
+  return link?.address.length === ethernetAddressBytes && link.name !== "lo" ? link.name : undefined;
+}
+
+export function openNeighbourDevice(name: string, family: IpFamily): NeighbourDevice {
+  using route = new RouteSocket();
+  const link = route.link(name);
+  if (link === undefined) throw new Error(`there is no network device ${name}`);
+  if (family === "IPv4") return openArp(link);
+  // The link-local address comes last.
+  const own = route.addresses(family).findLast(({ interfaceIndex }) => interfaceIndex === link.index);
+  if (own === undefined) throw new Error(`the network device ${name} has no IPv6 address`);
+  return openNdp(link, own.address.split("/")[0]!);
+}
+
+function openArp(link: Link): NeighbourDevice {
+  const socket = new PacketSocket(etherTypeArp, link.index);
+  return {
+    hardwareAddress: link.address,
+    listenFor: () => () => undefined,
+    send: (packet, to = broadcast) => socket.send(encodeArp(packet), to),
+    receive: () => receiveAll(socket, decodeArp),
+    close: () => socket[Symbol.dispose](),
+  };
+}
+
+function openNdp(link: Link, own: string): NeighbourDevice {
+  const socket = new PacketSocket(etherTypeIpv6, link.index, ndpFilter);
+  return {
+    hardwareAddress: link.address,
+    listenFor: (address) => joinMulticastGroup(ipBytes(solicitedNodeGroup(address)), link.index),
+    send(packet, to) {
+      const encoded = encodeNdp(packet, own);
+      socket.send(encoded.bytes, to ?? encoded.to);
+    },
+    receive: () => receiveAll(socket, decodeNdp),
+    close: () => socket[Symbol.dispose](),
+  };
+}
+
+function receiveAll(
+  socket: PacketSocket,
+  decode: (bytes: Uint8Array) => NeighbourPacket | undefined,
+): NeighbourPacket[] {
+  const packets: NeighbourPacket[] = [];
+  for (let bytes = socket.receive(); bytes !== undefined; bytes = socket.receive()) {
+    const packet = decode(bytes);
+    if (packet !== undefined) packets.push(packet);
+  }
+  return packets;
+}

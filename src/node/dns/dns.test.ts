@@ -1,0 +1,299 @@
+/** The whole server over real sockets on loopback, with a name server of the test's own behind it. */
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import packet, { type Answer, type DecodedPacket, type Packet } from "dns-packet";
+import type { Service } from "#api/types/core.v1.ts";
+import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { service, slice } from "#test/netns/objects.ts";
+import { createDns, type Dns } from "./dns.ts";
+
+const world = createSystemWorld({ level: "error" });
+const address = "127.0.0.1";
+
+/** Answers over UDP and TCP on one port with what `behaviour` says. */
+class NameServer {
+  readonly asked: string[] = [];
+  behaviour: (name: string, transport: "udp" | "tcp") => Partial<Packet> | Promise<Partial<Packet>> = () => ({});
+  #udp: Bun.udp.Socket<"buffer"> | undefined;
+  #tcp: Bun.TCPSocketListener | undefined;
+
+  async start(): Promise<number> {
+    const udp = await Bun.udpSocket({
+      hostname: address,
+      socket: {
+        data: async (socket, message, port, from) => {
+          socket.send(await this.#answer(message, "udp"), port, from);
+        },
+      },
+    });
+    this.#udp = udp;
+    try {
+      this.#tcp = this.#listenTcp(udp.port);
+      return udp.port;
+    } catch {
+      // The port that is free for UDP need not be for TCP.
+      udp.close();
+      return this.start();
+    }
+  }
+
+  #listenTcp(port: number): Bun.TCPSocketListener {
+    return Bun.listen({
+      hostname: address,
+      port,
+      socket: {
+        data: async (socket, bytes) => {
+          const answer = await this.#answer(bytes.subarray(2), "tcp");
+          socket.write(Buffer.concat([Buffer.from([answer.length >> 8, answer.length]), answer]));
+        },
+      },
+    });
+  }
+
+  stop(): void {
+    this.#udp?.close();
+    this.#tcp?.stop(true);
+  }
+
+  async #answer(message: Buffer, transport: "udp" | "tcp"): Promise<Buffer> {
+    const query = packet.decode(message);
+    const name = query.questions?.[0]?.name ?? "";
+    this.asked.push(`${transport} ${name}`);
+    const answer = await this.behaviour(name, transport);
+    return packet.encode({
+      type: "response",
+      id: query.id ?? 0,
+      questions: query.questions ?? [],
+      flags: 0,
+      ...answer,
+    });
+  }
+}
+
+const a = (name: string, data: string, ttl = 60): Answer => ({ type: "A", name, data, ttl, class: "IN" });
+
+let upstream: NameServer;
+let services: MemoryInformer<Service>;
+let endpointSlices: MemoryInformer<EndpointSlice>;
+let dns: Dns;
+let cleanUp: (() => void)[];
+
+async function start(options: { readonly upstreamServers?: readonly string[] } = {}): Promise<void> {
+  const upstreamPort = await upstream.start();
+  dns = createDns({
+    world,
+    services,
+    endpointSlices,
+    address,
+    port: 0,
+    networks: ["10.42.0.0/16", "10.43.0.0/16"],
+    upstreamServers: [address],
+    upstreamPort,
+    ...options,
+  });
+  await dns.start();
+}
+
+async function askUdp(question: Packet): Promise<DecodedPacket> {
+  const outcome = Promise.withResolvers<DecodedPacket>();
+  const socket = await Bun.udpSocket({
+    connect: { hostname: address, port: dns.port },
+    socket: { data: (_socket, message) => outcome.resolve(packet.decode(message)) },
+  });
+  cleanUp.push(() => socket.close());
+  socket.send(packet.encode({ type: "query", id: 1234, flags: packet.RECURSION_DESIRED, ...question }));
+  return outcome.promise;
+}
+
+async function askTcp(questions: readonly Packet[]): Promise<DecodedPacket[]> {
+  const outcome = Promise.withResolvers<DecodedPacket[]>();
+  const answers: DecodedPacket[] = [];
+  let received = Buffer.alloc(0);
+  const socket = await Bun.connect({
+    hostname: address,
+    port: dns.port,
+    socket: {
+      data(_socket, bytes) {
+        received = Buffer.concat([received, bytes]);
+        while (received.length >= 2 && received.length >= 2 + received.readUInt16BE()) {
+          const end = 2 + received.readUInt16BE();
+          answers.push(packet.decode(received.subarray(2, end)));
+          received = received.subarray(end);
+        }
+        if (answers.length === questions.length) outcome.resolve(answers);
+      },
+      close: () => outcome.reject(new Error("closed")),
+    },
+  });
+  cleanUp.push(() => socket.terminate());
+  for (const [id, question] of questions.entries()) {
+    const message = packet.encode({ type: "query", id, flags: packet.RECURSION_DESIRED, ...question });
+    // Byte by byte: messages arrive in any pieces.
+    for (const byte of [message.length >> 8, message.length & 255, ...message]) socket.write(Uint8Array.of(byte));
+  }
+  return outcome.promise;
+}
+
+const question = (name: string, type: "A" | "AAAA" | "SRV" | "CNAME" = "A"): Packet => ({
+  questions: [{ name, type }],
+});
+const addresses = (answer: DecodedPacket): unknown[] =>
+  (answer.answers ?? []).map((each) => (each as { data?: unknown }).data);
+
+const codeOf = (answer: DecodedPacket): string | undefined => (answer as { rcode?: string }).rcode;
+
+async function forwardedOnce(): Promise<void> {
+  while (upstream.asked.length === 0) await new Promise((resolve) => setImmediate(resolve));
+}
+
+describe("DNS server", () => {
+  beforeEach(() => {
+    cleanUp = [];
+    upstream = new NameServer();
+    services = new MemoryInformer<Service>().put(service("web", "10.43.0.80", [{ port: 80 }]));
+    endpointSlices = new MemoryInformer();
+  });
+
+  afterEach(async () => {
+    for (const each of cleanUp) each();
+    await dns.destroy();
+    upstream.stop();
+  });
+
+  test("cluster names over UDP and TCP, without asking anybody", async () => {
+    await start();
+    expect(addresses(await askUdp(question("web.default.svc.cluster.local")))).toEqual(["10.43.0.80"]);
+    const denied = await askUdp(question("www.example.com.default.svc.cluster.local"));
+    expect(denied).toMatchObject({
+      id: 1234,
+      rcode: "NXDOMAIN",
+      authorities: [{ type: "SOA", name: "cluster.local" }],
+    });
+    const answers = await askTcp([question("web.default.svc.cluster.local"), question("no.cluster.local")]);
+    expect(answers.map((each) => [each.id, codeOf(each)])).toEqual([
+      [0, "NOERROR"],
+      [1, "NXDOMAIN"],
+    ]);
+    expect(upstream.asked).toEqual([]);
+  });
+
+  test("follows Services and endpoints", async () => {
+    await start();
+    services.put(service("db", "None", [{ port: 5432 }]));
+    endpointSlices.put(slice("db", ["10.42.0.5"], [{ port: 5432 }]));
+    expect(addresses(await askUdp(question("db.default.svc.cluster.local")))).toEqual(["10.42.0.5"]);
+    endpointSlices.put(slice("db", ["10.42.0.6"], [{ port: 5432 }]));
+    expect(addresses(await askUdp(question("db.default.svc.cluster.local")))).toEqual(["10.42.0.6"]);
+    services.delete(service("db", "None", []));
+    expect(codeOf(await askUdp(question("db.default.svc.cluster.local")))).toBe("NXDOMAIN");
+  });
+
+  test("a big answer is cut over UDP and whole over TCP, and starts elsewhere each time", async () => {
+    await start();
+    const all = Array.from({ length: 100 }, (_, index) => `10.42.0.${index + 2}`);
+    services.put(service("big", "None", [{ port: 80 }]));
+    endpointSlices.put(slice("big", all, [{ port: 80 }]));
+    const cut = await askUdp(question("big.default.svc.cluster.local"));
+    expect(cut.flag_tc).toBe(true);
+    const whole = await askTcp([question("big.default.svc.cluster.local"), question("big.default.svc.cluster.local")]);
+    for (const each of whole) expect(addresses(each).toSorted()).toEqual(all.toSorted());
+    expect(addresses(whole[0]!)[0]).not.toBe(addresses(whole[1]!)[0]);
+  });
+
+  test("asks the host's name servers for the rest, once while the answer lives", async () => {
+    await start();
+    upstream.behaviour = (name) => ({ answers: [a(name, "192.0.2.7")] });
+    expect(addresses(await askUdp(question("example.com")))).toEqual(["192.0.2.7"]);
+    const again = await askUdp(question("EXAMPLE.com"));
+    expect(addresses(again)).toEqual(["192.0.2.7"]);
+    expect(again).toMatchObject({ id: 1234, questions: [{ name: "EXAMPLE.com" }] });
+    expect(upstream.asked).toEqual(["udp example.com"]);
+    expect(dns.stats).toMatchObject({ forwarded: 1, cached: 1 });
+  });
+
+  test("equal questions at the same time are one question upstream", async () => {
+    await start();
+    const release = Promise.withResolvers<Partial<Packet>>();
+    upstream.behaviour = () => release.promise;
+    const both = [askUdp(question("slow.example")), askUdp(question("slow.example"))];
+    // A cluster name is not held up, and when it is answered the others have been heard.
+    await Promise.all([askUdp(question("web.default.svc.cluster.local")), forwardedOnce()]);
+    release.resolve({ answers: [a("slow.example", "192.0.2.8")] });
+    for (const answer of await Promise.all(both)) expect(addresses(answer)).toEqual(["192.0.2.8"]);
+    expect(upstream.asked).toEqual(["udp slow.example"]);
+  });
+
+  test("a truncated answer makes the client come over TCP, and so do we", async () => {
+    await start();
+    upstream.behaviour = (name, transport) =>
+      transport === "udp" ? { flags: packet.TRUNCATED_RESPONSE } : { answers: [a(name, "192.0.2.9")] };
+    expect((await askUdp(question("large.example"))).flag_tc).toBe(true);
+    const [answer] = await askTcp([question("large.example")]);
+    expect(addresses(answer!)).toEqual(["192.0.2.9"]);
+    expect(upstream.asked).toEqual(["udp large.example", "tcp large.example"]);
+  });
+
+  test("an ExternalName comes with the addresses it leads to", async () => {
+    await start();
+    services.put(
+      service("away", "", [], { type: "ExternalName", externalName: "real.example", clusterIPs: [] }),
+      service("near", "", [], {
+        type: "ExternalName",
+        externalName: "web.default.svc.cluster.local",
+        clusterIPs: [],
+      }),
+      service("loop", "", [], {
+        type: "ExternalName",
+        externalName: "loop.default.svc.cluster.local",
+        clusterIPs: [],
+      }),
+    );
+    upstream.behaviour = (name) => ({
+      answers: [{ type: "CNAME", name, data: "cdn.example", ttl: 5, class: "IN" }, a("cdn.example", "192.0.2.10")],
+    });
+    const outside = await askUdp(question("away.default.svc.cluster.local"));
+    expect(addresses(outside)).toEqual(["real.example", "cdn.example", "192.0.2.10"]);
+    const inside = await askUdp(question("near.default.svc.cluster.local"));
+    expect(addresses(inside)).toEqual(["web.default.svc.cluster.local", "10.43.0.80"]);
+    expect(addresses(await askUdp(question("away.default.svc.cluster.local", "CNAME")))).toEqual(["real.example"]);
+    expect(codeOf(await askUdp(question("loop.default.svc.cluster.local")))).toBe("SERVFAIL");
+  });
+
+  test("fails at once when the host has no name servers", async () => {
+    await start({ upstreamServers: [] });
+    expect(codeOf(await askUdp(question("example.com")))).toBe("SERVFAIL");
+  });
+
+  test("a name server that is not there", async () => {
+    await start();
+    upstream.stop();
+    expect(codeOf(await askUdp(question("example.com")))).toBe("SERVFAIL");
+  });
+
+  test("does not deny names before it knows them", async () => {
+    const unsynced = Object.assign(new MemoryInformer<Service>(), { hasSynced: false });
+    services = unsynced;
+    await start();
+    upstream.behaviour = (name) => ({ answers: [a(name, "192.0.2.7")] });
+    expect(codeOf(await askUdp(question("web.default.svc.cluster.local")))).toBe("SERVFAIL");
+    expect(codeOf(await askUdp(question("example.com")))).toBe("NOERROR");
+  });
+
+  test("other classes and opcodes are refused", async () => {
+    await start();
+    expect(codeOf(await askUdp({ questions: [{ name: "version.bind", type: "TXT", class: "CH" }] }))).toBe("REFUSED");
+    expect(codeOf(await askUdp({ ...question("x.cluster.local"), flags: 2 << 11 }))).toBe("NOTIMP");
+  });
+
+  test("says what to do when somebody else has the port", async () => {
+    await start();
+    const { port } = dns;
+    const second = createDns({ world, services, endpointSlices, address, port });
+    const error = await second.start().then(
+      () => undefined,
+      (reason: unknown) => reason as Error,
+    );
+    expect(error?.message).toContain("another program answers DNS");
+  });
+});

@@ -1,3 +1,0 @@
-export { createDns, destroyDns } from "./dns.ts";
-export type { Dns, DnsOptions } from "./dns.ts";
-export type { DnsServerStats } from "../server.ts";

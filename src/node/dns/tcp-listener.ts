@@ -1,0 +1,110 @@
+/** DNS over TCP: messages framed by their length (RFC 7766). For large answers; connections are few and short. */
+import type { Socket, TCPSocketListener } from "bun";
+import type { Logger } from "#lib/base/index.ts";
+import type { DnsServer } from "./server.ts";
+import { messageBytesMax, u16 } from "./wire.ts";
+
+/** Beyond these numbers a new connection is closed at once. */
+const connectionsMax = 256;
+const connectionsPerSourceMax = 32;
+const idleSeconds = 10;
+/** A client that does not read its answers is disconnected when this much waits for it. */
+const unsentBytesMax = 256 << 10;
+
+interface Connection {
+  /** Address of the client. */
+  source: string;
+  received: Uint8Array;
+  unsent: Uint8Array[];
+  unsentBytes: number;
+}
+
+export class DnsTcpListener {
+  readonly #server: DnsServer;
+  readonly #listener: TCPSocketListener<Connection>;
+  readonly #perSource = new Map<string, number>();
+  #connections = 0;
+
+  /** Throws when the port is taken. */
+  constructor(options: {
+    readonly server: DnsServer;
+    readonly log: Logger;
+    readonly hostname: string;
+    readonly port: number;
+  }) {
+    this.#server = options.server;
+    this.#listener = Bun.listen<Connection>({
+      hostname: options.hostname,
+      port: options.port,
+      socket: {
+        open: (socket) => this.#open(socket),
+        data: (socket, bytes) => this.#receive(socket, bytes),
+        drain: flush,
+        timeout: (socket) => void socket.end(),
+        end: (socket) => void socket.end(),
+        close: ({ data }) => void this.#count(data.source, -1),
+        error: (_socket, error) => options.log.debug("TCP error", { error }),
+      },
+    });
+  }
+
+  close(): void {
+    this.#listener.stop(true);
+  }
+
+  #open(socket: Socket<Connection>): void {
+    const source = socket.remoteAddress;
+    socket.data = { source, received: new Uint8Array(0), unsent: [], unsentBytes: 0 };
+    const ofSource = this.#count(source, 1);
+    if (this.#connections > connectionsMax || ofSource > connectionsPerSourceMax) socket.terminate();
+    else socket.timeout(idleSeconds);
+  }
+
+  #count(source: string, step: 1 | -1): number {
+    this.#connections += step;
+    const ofSource = (this.#perSource.get(source) ?? 0) + step;
+    if (ofSource === 0) this.#perSource.delete(source);
+    else this.#perSource.set(source, ofSource);
+    return ofSource;
+  }
+
+  #receive(socket: Socket<Connection>, bytes: Uint8Array): void {
+    const connection = socket.data;
+    const all = connection.received.length === 0 ? bytes : Buffer.concat([connection.received, bytes]);
+    let at = 0;
+    while (all.length - at >= 2 && all.length - at >= 2 + u16(all, at)) {
+      const end = at + 2 + u16(all, at);
+      this.#server.handle(all.subarray(at + 2, end), connection.source, "tcp", (answer) => send(socket, answer));
+      at = end;
+    }
+    connection.received = Uint8Array.from(all.subarray(at));
+    if (connection.received.length > messageBytesMax + 2) socket.terminate();
+    else socket.timeout(idleSeconds);
+  }
+}
+
+function send(socket: Socket<Connection>, answer: Uint8Array): void {
+  // The client may have closed the connection before its answer was ready.
+  if (socket.readyState <= 0) return;
+  const framed = new Uint8Array(answer.length + 2);
+  framed.set([answer.length >> 8, answer.length & 255]);
+  framed.set(answer, 2);
+  const connection = socket.data;
+  connection.unsent.push(framed);
+  connection.unsentBytes += framed.length;
+  if (connection.unsentBytes > unsentBytesMax) socket.terminate();
+  else flush(socket);
+}
+
+function flush(socket: Socket<Connection>): void {
+  const connection = socket.data;
+  for (let next = connection.unsent[0]; next !== undefined; next = connection.unsent[0]) {
+    const written = Math.max(socket.write(next), 0);
+    connection.unsentBytes -= written;
+    if (written < next.length) {
+      connection.unsent[0] = next.subarray(written);
+      return;
+    }
+    connection.unsent.shift();
+  }
+}

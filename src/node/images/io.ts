@@ -1,0 +1,40 @@
+/** Asks the kubelet of another node for blobs, with mutual TLS. */
+import { type Clock, joinHostPort, within } from "#lib/base/index.ts";
+import { type BlobSource, download } from "#node/runtime/images/index.ts";
+import { RuntimeError } from "#node/runtime/index.ts";
+import type { Peer } from "./plan.ts";
+
+/** PEM. Kubelets have certificates of `ca` for the name of their node. */
+export interface PeerTls {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** Nodes are near each other, and a slow one must not keep a pod from the others. */
+const pace = { bytesMin: 256 * 1024, periodMs: 10_000 };
+
+export function connectToPeer(clock: Clock, { nodeName, address, port }: Peer, tls: PeerTls): BlobSource {
+  const failed = (detail: string, cause?: unknown) => new RuntimeError("ImagePullFailed", detail, cause);
+  return {
+    name: `node ${nodeName}`,
+    async open(digest, bytesMax) {
+      const giveUp = new AbortController();
+      const url = `https://${joinHostPort(address, port)}/images/blobs/${digest}`;
+      // A redirect would let a stolen node send this node's certificate to another kubelet.
+      const result = fetch(url, {
+        redirect: "manual",
+        decompress: false,
+        signal: giveUp.signal,
+        tls: { ...tls, serverName: nodeName },
+      });
+      const response = await within(clock, pace.periodMs, { result, late: undefined }).catch((error: unknown) => {
+        throw failed(`no connection (${(error as NodeJS.ErrnoException).code})`, error);
+      });
+      if (response?.status === 200 && response.body) return download(response.body, { clock, pace, bytesMax, failed });
+      giveUp.abort();
+      if (response === undefined) throw failed(`no answer within ${pace.periodMs / 1000} s`);
+      throw failed(response.status === 404 ? "does not have it" : `status ${response.status}`);
+    },
+  };
+}

@@ -1,0 +1,289 @@
+/** KubeletHost on Linux: files, mounts, facts about the machine, and connections of probes. */
+import { measureDiskUsage, mount, mountPointsBelow, removeTree, unmountTree } from "#lib/linux/io.ts";
+import { constants, existsSync, watch } from "node:fs";
+import {
+  chmod,
+  chown,
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  stat,
+  statfs,
+  symlink,
+  writeFile,
+} from "node:fs/promises";
+import { arch, cpus, release } from "node:os";
+import { dirname, join } from "node:path/posix";
+import type { DnsConfig } from "#node/runtime/index.ts";
+import type { KubeletHost, Machine } from "../host.ts";
+import { writeAtomicVolume } from "./atomic-volume.ts";
+import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
+import { readFileSystem, readMachineUsage } from "./machine-usage.ts";
+import { openBelow } from "./open-below.ts";
+import { createStorageHost } from "./storage/storage-host.ts";
+
+const directoryOnly = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+/** O_PATH: refers to a file of any type, links included, without opening it. */
+const pathOnly = 0o10000000 | constants.O_NOFOLLOW;
+
+/** `agentCommand`: see `createStorageHost`. */
+export function createLinuxHost(options: {
+  readonly directory: string;
+  readonly agentCommand?: readonly string[];
+}): KubeletHost {
+  return {
+    storage: createStorageHost(options.agentCommand),
+    async readFile(path, maxBytes) {
+      if (maxBytes === undefined) return readFile(path).catch(undefinedIfMissing);
+      const file = await open(path).catch(undefinedIfMissing);
+      if (!file) return undefined;
+      try {
+        const { bytesRead, buffer } = await file.read({ buffer: new Uint8Array(maxBytes) });
+        return buffer.subarray(0, bytesRead);
+      } finally {
+        await file.close();
+      }
+    },
+    async writeFile(path, content, mode) {
+      await mkdir(dirname(path), { recursive: true });
+      const temporary = `${path}.tmp`;
+      await writeFile(temporary, content);
+      await chmod(temporary, mode);
+      await rename(temporary, path);
+    },
+    async writeFileInPlace(path, content, mode) {
+      await mkdir(dirname(path), { recursive: true });
+      await writeFile(path, content);
+      await chmod(path, mode);
+    },
+    async makeDirectory(path, mode) {
+      await mkdir(path, { recursive: true });
+      await chmod(path, mode);
+    },
+    list: async (path) => (await readdir(path).catch(undefinedIfMissing)) ?? [],
+    async sockets(path) {
+      const found = new Map<string, string>();
+      for (const name of (await readdir(path).catch(undefinedIfMissing)) ?? []) {
+        const info = await lstat(join(path, name)).catch(undefinedIfMissing);
+        if (info?.isSocket()) found.set(name, `${info.ino}:${info.ctimeMs}`);
+      }
+      return found;
+    },
+    watch(path, onChange) {
+      const watcher = watch(path, onChange);
+      return () => watcher.close();
+    },
+    open: openBelow,
+    async link(path, target) {
+      if (!(await lstat(target).catch(undefinedIfMissing))) return;
+      await mkdir(dirname(path), { recursive: true });
+      await symlink(target, path).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== "EEXIST") throw error;
+      });
+    },
+    async removeLinks(path, { prefix, target }) {
+      for (const name of (await readdir(path).catch(undefinedIfMissing)) ?? []) {
+        if (!name.startsWith(prefix)) continue;
+        const link = join(path, name);
+        if ((await readlink(link).catch(() => "")).startsWith(target)) await rm(link, { force: true });
+      }
+    },
+    async removeTree(path) {
+      await unmountTree(path);
+      await removeTree(path);
+    },
+    diskUsage: measureDiskUsage,
+    async mountTmpfs(path, { sizeBytes, pageBytes }) {
+      if ((await mountPointsBelow(path)).length > 0) return false;
+      const data = ["mode=777", sizeBytes > 0 && `size=${sizeBytes}`, pageBytes && `pagesize=${pageBytes}`];
+      const type = pageBytes ? "hugetlbfs" : "tmpfs";
+      mount({ source: type, target: path, type, data: data.filter(Boolean).join() });
+      await chmod(path, 0o777);
+      return true;
+    },
+    writeVolume: writeAtomicVolume,
+    async setGroup(path, gid, policy) {
+      const top = policy === "OnRootMismatch" ? await stat(path) : undefined;
+      if (top?.gid === gid && (top.mode & groupMode) === groupMode) return;
+      // The path of a volume may be a link. No link inside of it is followed.
+      await setGroup((await realpath(path).catch(undefinedIfMissing)) ?? path, gid);
+    },
+    resolveBelow,
+    prepareHostPath,
+    resolvConf,
+    machine: () => readMachine(options.directory),
+    usage: () => readMachineUsage(options.directory),
+    fileSystem: readFileSystem,
+    httpGet,
+    connectTcp,
+    checkGrpc,
+  };
+}
+
+function undefinedIfMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code === "ENOENT" || error.code === "ENOTDIR") return undefined;
+  throw error;
+}
+
+/** Each level of a directory tree keeps a descriptor open. */
+const nestingMax = 500;
+const groupMode = 0o2770;
+
+/**
+ * fsGroup: the group owns the whole tree, may read and write it, and will own new files there. Containers may change
+ * the tree at the same time, so all changes go through descriptors, and a name that is replaced by a link has no
+ * effect.
+ */
+async function setGroup(path: string, gid: number, depth = 0): Promise<void> {
+  if (depth > nestingMax) throw new Error(`${path} is nested too deeply to be given a group`);
+  const file = await open(path, pathOnly).catch(undefinedIfMissing);
+  if (!file) return;
+  try {
+    const self = `/proc/self/fd/${file.fd}`;
+    const info = await file.stat();
+    if (info.isSymbolicLink()) return;
+    // A directory comes after its content, so that `OnRootMismatch` never skips a tree that is half done.
+    if (info.isDirectory()) for (const name of await readdir(self)) await setGroup(`${self}/${name}`, gid, depth + 1);
+    await chown(self, info.uid, gid);
+    await chmod(self, (info.mode & 0o7777) | (info.isDirectory() ? groupMode : 0o660));
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Follows symlinks, but not out of `root`. The mount itself detects links that a container creates after this check:
+ * see `Mount.isResolved`.
+ */
+async function resolveBelow(root: string, relative: string): Promise<string> {
+  const base = await realpath(root);
+  const inside = (path: string) => path === base || path.startsWith(`${base}/`);
+  let current = base;
+  for (const part of relative.split("/").filter((each) => each !== "" && each !== ".")) {
+    const next = join(current, part);
+    const resolved = await realpath(next).catch(undefinedIfMissing);
+    if (resolved === undefined) {
+      // mkdir on a dangling link would create a directory elsewhere.
+      if (await lstat(next).catch(undefinedIfMissing)) throw new Error(`${relative} is a dangling symbolic link`);
+      await makeBelow(current, part);
+      current = next;
+      continue;
+    }
+    if (!inside(resolved)) throw new Error(`${relative} leads out of the volume`);
+    current = resolved;
+  }
+  return current;
+}
+
+/** Creates a directory with the owner and mode of its parent. Works through descriptors, as `setGroup` does. */
+async function makeBelow(parent: string, name: string): Promise<void> {
+  const directory = await open(parent, directoryOnly);
+  try {
+    const self = `/proc/self/fd/${directory.fd}`;
+    if ((await readlink(self)) !== parent) throw new Error(`${parent} has changed while a directory was made in it`);
+    const { mode, uid, gid } = await directory.stat();
+    await mkdir(`${self}/${name}`);
+    const made = await open(`${self}/${name}`, directoryOnly);
+    try {
+      await made.chown(uid, gid);
+      await made.chmod(mode & 0o7777);
+    } finally {
+      await made.close();
+    }
+  } finally {
+    await directory.close();
+  }
+}
+
+async function prepareHostPath(path: string, type: string): Promise<void> {
+  const info = await stat(path).catch(undefinedIfMissing);
+  const refuse = (what: string) => new Error(`hostPath type check failed: ${path} is not a ${what}`);
+  switch (type) {
+    case "":
+      // Upstream leaves it to the container runtime, which makes a directory too.
+      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
+      return;
+    case "DirectoryOrCreate":
+      if (!info) await mkdir(path, { recursive: true, mode: 0o755 });
+      else if (!info.isDirectory()) throw refuse("directory");
+      return;
+    case "Directory":
+      if (!info?.isDirectory()) throw refuse("directory");
+      return;
+    case "FileOrCreate":
+      if (!info) await (await open(path, "a", 0o644)).close();
+      else if (!info.isFile()) throw refuse("file");
+      return;
+    case "File":
+      if (!info?.isFile()) throw refuse("file");
+      return;
+    case "Socket":
+      if (!info?.isSocket()) throw refuse("socket");
+      return;
+    case "CharDevice":
+      if (!info?.isCharacterDevice()) throw refuse("character device");
+      return;
+    case "BlockDevice":
+      if (!info?.isBlockDevice()) throw refuse("block device");
+      return;
+    default:
+      throw new Error(`${type} is an invalid volume type`);
+  }
+}
+
+async function resolvConf(): Promise<DnsConfig> {
+  const text = (await readFile("/etc/resolv.conf", "utf8").catch(undefinedIfMissing)) ?? "";
+  const servers: string[] = [];
+  let searches: string[] = [];
+  const options: string[] = [];
+  for (const line of text.split("\n")) {
+    const [word, ...values] = line.trim().split(/\s+/);
+    if (word === "nameserver" && values[0]) servers.push(values[0]);
+    if (word === "search" || word === "domain") searches = values.filter((each) => each !== ".");
+    if (word === "options") options.push(...values);
+  }
+  return { servers, searches, options };
+}
+
+async function readMachine(directory: string): Promise<Machine> {
+  const text = async (path: string) => ((await readFile(path, "utf8").catch(() => "")) ?? "").trim();
+  // Only root may enter: the files below have modes for containers, and some are secrets.
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const [memory, disk, osRelease] = await Promise.all([
+    text("/proc/meminfo"),
+    statfs(directory),
+    text("/etc/os-release"),
+  ]);
+  const kibibytes = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(memory)?.[1] ?? 0) * 1024;
+  const bootId = await text("/proc/sys/kernel/random/boot_id");
+  const machineId = (await text("/etc/machine-id")) || bootId.replaceAll("-", "");
+  return {
+    machineId,
+    systemUuid: (await text("/sys/class/dmi/id/product_uuid")) || machineId,
+    bootId,
+    kernelVersion: release(),
+    osImage: /^PRETTY_NAME="?(.*?)"?$/m.exec(osRelease)?.[1] ?? "Linux",
+    operatingSystem: "linux",
+    architecture: arch() === "x64" ? "amd64" : arch(),
+    cpus: cpus().length,
+    memoryBytes: kibibytes("MemTotal"),
+    hugePages: await readHugePages(),
+    diskBytes: disk.blocks * disk.bsize,
+    pidsMax: Number((await text("/proc/sys/kernel/pid_max")) || 32768),
+  };
+}
+
+async function readHugePages(): Promise<Machine["hugePages"]> {
+  const folder = "/sys/kernel/mm/hugepages";
+  const poolOf = async (name: string) => {
+    const pageBytes = Number(/\d+/.exec(name)) * 1024;
+    return { pageBytes, bytes: pageBytes * Number(await readFile(`${folder}/${name}/nr_hugepages`, "utf8")) };
+  };
+  return existsSync(folder) ? Promise.all((await readdir(folder)).map(poolOf)) : [];
+}

@@ -1,0 +1,71 @@
+/** File systems on block devices. The machine's own `blkid`, `mkfs` and programs for resizing do the work. */
+import { open } from "node:fs/promises";
+import { mount, SystemCallError } from "#lib/linux/io.ts";
+import { defaultPath } from "#lib/linux/index.ts";
+import { parseMountOptions } from "../../storage/mount-options.ts";
+import type { Disk } from "../../storage/storage-host.ts";
+
+/** The exit code of `blkid` for a device without a signature. */
+const nothingFound = 2;
+
+/** Formats the device only if `blkid` finds no signature of any kind on it. */
+export async function mountDisk({ device, fsType, options, mayFormat }: Disk, target: string): Promise<void> {
+  const { flags, own } = parseMountOptions(options);
+  const found = await fileSystemOn(device);
+  const type = fsType ?? found ?? "ext4";
+  if (found === undefined) {
+    if (!mayFormat) throw new Error(`${device} has no file system, and a pod that only reads it does not make one`);
+    if (!/^\w+$/.test(type)) throw new Error(`fsType ${JSON.stringify(type)} is no name of a file system`);
+    // Without blocks that are reserved for root, the pod gets the whole disk.
+    await run([`mkfs.${type}`, ...(type.startsWith("ext") ? ["-m0"] : []), device]);
+  }
+  try {
+    mount({ source: device, target, type, flags, data: own.join() });
+  } catch (error) {
+    if (!(error instanceof SystemCallError)) throw error;
+    const advice = `the device holds ${found ?? type}; check fsType and mountOptions`;
+    throw new Error(`mount of ${device} as ${type} failed with ${error.code}: ${advice}`, { cause: error });
+  }
+}
+
+/** Lets the file system that is mounted at `target` fill its device. */
+export async function growDisk(device: string, target: string): Promise<void> {
+  const type = await fileSystemOn(device);
+  if (type === "ext3" || type === "ext4") await run(["resize2fs", device]);
+  else if (type === "xfs") await run(["xfs_growfs", "-d", target]);
+  else if (type === "btrfs") await run(["btrfs", "filesystem", "resize", "max", target]);
+  else throw new Error(`a file system of the type ${type} cannot grow while it is mounted`);
+}
+
+/** Undefined for a device without any signature. Throws if it holds something else, such as partitions. */
+async function fileSystemOn(device: string): Promise<string | undefined> {
+  // blkid also finds nothing on a device that it cannot read.
+  await using file = await open(device);
+  await file.read(Buffer.alloc(4096));
+  const text = await run(["blkid", "--probe", "--output", "export", device], nothingFound);
+  if (text === undefined) return undefined;
+  const facts = new Map(
+    text
+      .trim()
+      .split("\n")
+      .map((line) => line.split("=", 2) as [string, string]),
+  );
+  if (facts.get("USAGE") === "filesystem") return facts.get("TYPE");
+  // An empty partition has only the facts of its entry in the table.
+  if ([...facts.keys()].every((key) => /^(DEVNAME|DISKSEQ|PART_ENTRY_\w+)$/.test(key))) return undefined;
+  const held = facts.get("TYPE") ?? (facts.has("PTTYPE") ? "a partition table" : undefined);
+  if (held === undefined)
+    throw new Error(`blkid gave an unknown answer for ${device}; install the blkid of util-linux`);
+  throw new Error(`${device} holds ${held}, which is no file system; if its data is not needed, erase it with wipefs`);
+}
+
+/** Resolves with the output; undefined after the exit code `tolerated`. */
+async function run([name = "", ...words]: readonly string[], tolerated?: number): Promise<string | undefined> {
+  const program = Bun.which(name, { PATH: defaultPath });
+  if (program === null) throw new Error(`this volume needs the program ${name}; install it on the node`);
+  const child = Bun.spawn([program, ...words], { stdin: "ignore", stderr: "pipe", env: { PATH: defaultPath } });
+  const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+  if (code === 0) return output;
+  if (code === tolerated && errors === "") return undefined;
+  throw new Error(`${name} ${words.join(" ")} has ended with code ${code}: ${errors.trim()}`);
+}

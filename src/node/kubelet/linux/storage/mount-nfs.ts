@@ -1,0 +1,38 @@
+/** Mounts with the NFS client of the kernel, so the machine needs no `mount.nfs`. Blocks while the server is silent. */
+import { lookup } from "node:dns/promises";
+import { mount, SystemCallError } from "#lib/linux/io.ts";
+import { planNfsMount } from "../../storage/nfs-options.ts";
+import type { NfsShare } from "../../storage/storage-host.ts";
+
+/** An older version may work: the server lacks this one, or has other paths and rights with it. */
+const versionErrors = ["EPROTONOSUPPORT", "EINVAL", "ENOENT", "EPERM", "EACCES"];
+
+const advice: Readonly<Record<string, string>> = {
+  ENODEV: "the kernel of this node has no NFS client; install its module nfs",
+  EINVAL: "check mountOptions",
+  ENOENT: "the server does not export this path",
+  EACCES: "the server does not export this path to this node",
+  EPERM: "the server does not export this path to this node",
+};
+
+export async function mountNfs({ server, path, options }: NfsShare, target: string): Promise<void> {
+  const name = server.replace(/^\[(.*)\]$/, "$1");
+  const { address } = await lookup(name).catch((error: unknown) => {
+    throw new Error(`the node cannot resolve the NFS server ${JSON.stringify(server)}`, { cause: error });
+  });
+  const source = `${name.includes(":") ? `[${name}]` : name}:${path}`;
+  const { flags, tries } = planNfsMount(options, address);
+  const failures: string[] = [];
+  for (const data of tries) {
+    try {
+      return mount({ source, target, type: "nfs", flags, data });
+    } catch (error) {
+      if (!(error instanceof SystemCallError)) throw error;
+      failures.push(error.code);
+      if (!versionErrors.includes(error.code)) break;
+    }
+  }
+  // That a server lacks a version says less than its answer with a version that it has.
+  const code = failures.find((each) => each !== "EPROTONOSUPPORT" && each !== "EINVAL") ?? failures[0]!;
+  throw new Error(`mount of ${source} failed with ${code}${code in advice ? `: ${advice[code]}` : ""}`);
+}

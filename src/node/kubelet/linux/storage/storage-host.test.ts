@@ -1,0 +1,226 @@
+/** Local volumes and mounts on real file systems, through `agent volume`. */
+import { afterEach, describe, expect, test } from "bun:test";
+import * as fs from "node:fs";
+import { join, resolve } from "node:path";
+import { run } from "#scripts/run.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import {
+  getExtendedAttribute,
+  makeNode,
+  mount,
+  mountPointsBelow,
+  setExtendedAttribute,
+  unmountTree,
+} from "#lib/linux/io.ts";
+import { MS, S_IFIFO } from "#lib/linux/index.ts";
+import type { Disk } from "../../storage/storage-host.ts";
+import { createStorageHost } from "./storage-host.ts";
+
+const isRoot = process.getuid?.() === 0;
+if (!isRoot) console.log("volumes on disk skipped: mounts need root");
+
+const here = createStorageHost();
+const apart = createStorageHost([process.execPath, resolve(import.meta.dir, "../../../../../cmd/agent/main.ts")]);
+const { signal } = new AbortController();
+const mebibyte = 2 ** 20;
+
+const folders: string[] = [];
+const newFolder = () => (folders.push(testFolder()), folders.at(-1)!);
+afterEach(async () => {
+  for (const folder of folders.splice(0)) await unmountTree(folder);
+});
+
+/** Undefined, with a printed reason, where the machine lacks the program or the kernel the feature. */
+async function newFileSystem(make: readonly string[], options: string): Promise<string | undefined> {
+  const folder = newFolder();
+  const image = join(folder, "image");
+  const root = join(folder, "root");
+  fs.mkdirSync(root);
+  fs.writeFileSync(image, "");
+  fs.truncateSync(image, 320 * mebibyte);
+  const isMade = Bun.which(make[0]!) !== null && (await run([...make, image])).code === 0;
+  if (isMade && (await run(["mount", "-o", options, image, root])).code === 0) return root;
+  return void console.log(`${make[0]} skipped: this machine cannot make the file system or mount it with ${options}`);
+}
+
+/** As a container, which has no CAP_SYS_RESOURCE. */
+const fits = async (volume: string, mebibytes: number): Promise<boolean> => {
+  const write = ["dd", "if=/dev/zero", `of=${volume}/file`, "bs=1M", `count=${mebibytes}`, "conv=fsync"];
+  const { code, stderr } = await run(["setpriv", "--bounding-set=-sys_resource", ...write]);
+  if (code !== 0) expect(stderr).toMatch(/quota exceeded|No space left/);
+  return code === 0;
+};
+
+describe.skipIf(!isRoot)("local volumes", () => {
+  test.each([
+    { make: ["mkfs.btrfs", "-q", "-R", "quota"], options: "loop" },
+    { make: ["mkfs.ext4", "-q", "-O", "quota,project", "-I", "256"], options: "loop,prjquota" },
+    { make: ["mkfs.xfs", "-q"], options: "loop,prjquota" },
+  ])("keep their size, grow, and are restored from snapshots with $make.0", async ({ make, options }) => {
+    const root = await newFileSystem(make, options);
+    if (root === undefined) return;
+    const [one, other, snapshot, restored] = ["volumes/one", "volumes/other", "snapshots/s", "volumes/restored"].map(
+      (each) => join(root, each),
+    ) as [string, string, string, string];
+    for (const path of [one, other]) expect(await here.prepareLocal(path, 8 * mebibyte)).toEqual({ isNew: true });
+    fs.writeFileSync(join(one, "text"), "before");
+    await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0 }, signal);
+    fs.writeFileSync(join(one, "text"), "after");
+    expect([await fits(one, 12), await fits(other, 4)]).toEqual([false, true]);
+    expect(await here.prepareLocal(one, 32 * mebibyte)).toEqual({ isNew: false });
+    expect(await fits(one, 12)).toBe(true);
+
+    await here.copyLocal({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte }, signal);
+    expect([fs.readFileSync(join(restored, "text"), "utf8"), await fits(restored, 12)]).toEqual(["before", false]);
+    for (const path of [one, other, snapshot, restored]) await here.removeLocal(path);
+    expect([fs.readdirSync(join(root, "volumes")), fs.readdirSync(join(root, "snapshots"))]).toEqual([[], []]);
+  });
+
+  test("say why they have no limit", async () => {
+    const root = newFolder();
+    mount({ source: "tmpfs", target: root, type: "tmpfs" });
+    expect(await apart.prepareLocal(join(root, "one"), mebibyte)).toEqual({
+      isNew: true,
+      unlimited: expect.stringContaining("prjquota"),
+    });
+  });
+
+  test("are copied with owners, links, holes and odd names, and no link is followed", async () => {
+    const root = newFolder();
+    const from = join(root, "from");
+    const to = join(root, "to");
+    fs.mkdirSync(join(from, "sub"), { recursive: true });
+    fs.writeFileSync(join(from, "sub/program"), "text");
+    fs.chownSync(join(from, "sub/program"), 7, 8);
+    fs.chmodSync(join(from, "sub/program"), 0o4750);
+    fs.utimesSync(join(from, "sub"), 1000, 2000);
+    setExtendedAttribute(join(from, "sub/program"), "trusted.note", Uint8Array.of(1, 2));
+    fs.linkSync(join(from, "sub/program"), join(from, "second"));
+    fs.symlinkSync("/etc", join(from, "out"));
+    makeNode(join(from, "pipe"), S_IFIFO | 0o600);
+    const odd = (parent: string) => Buffer.concat([Buffer.from(`${parent}/`), Buffer.of(0xff, 0xfe)]);
+    const sparse = fs.openSync(odd(from), "w");
+    fs.writeSync(sparse, "end", 2 ** 33);
+    fs.closeSync(sparse);
+
+    await apart.copyLocal({ from, to, sizeBytes: 0 }, signal);
+    const stat = (name: string) => fs.lstatSync(join(to, name));
+    expect(stat("second")).toMatchObject({ uid: 7, gid: 8, mode: 0o104750, nlink: 2, size: 4 });
+    expect(getExtendedAttribute(join(to, "second"), "trusted.note")).toEqual(Uint8Array.of(1, 2));
+    expect([stat("sub").mtimeMs, fs.readlinkSync(join(to, "out")), stat("pipe").isFIFO()]).toEqual([
+      2_000_000,
+      "/etc",
+      true,
+    ]);
+    expect(fs.statSync(odd(to)).size).toBe(2 ** 33 + 3);
+    expect(fs.statSync(odd(to)).blocks).toBeWithin(1, 1000);
+  });
+
+  test("are not restored from a snapshot that is missing", async () => {
+    const root = newFolder();
+    const copy = { from: join(root, "snapshots/lost"), to: join(root, "volumes/new"), sizeBytes: 0 };
+    await expect(apart.copyLocal(copy, signal)).rejects.toThrow("ENOENT");
+    expect(fs.readdirSync(join(root, "volumes"))).toEqual([]);
+  });
+});
+
+/** Undefined, with a printed reason, where the machine has no free loop device or lacks a program. */
+async function newDisk() {
+  const folder = newFolder();
+  const image = join(folder, "image");
+  const target = join(folder, "target");
+  fs.mkdirSync(target);
+  fs.writeFileSync(image, "");
+  fs.truncateSync(image, 16 * mebibyte);
+  const hasPrograms = ["losetup", "blkid", "mkfs.ext4", "mkswap"].every((each) => Bun.which(each) !== null);
+  const attached = hasPrograms ? await run(["losetup", "--find", "--show", image]) : undefined;
+  if (attached?.code !== 0) return void console.log("disks skipped: this machine cannot make a loop device with ext4");
+  const device = attached.stdout.trim();
+  return {
+    device,
+    folder,
+    target,
+    mount: (more: Partial<Disk> = {}) =>
+      here.mountDisk({ device, fsType: undefined, options: [], mayFormat: true, ...more }, target, signal),
+    [Symbol.asyncDispose]: async () => void (await run(["losetup", "--detach", device])),
+  };
+}
+
+describe.skipIf(!isRoot)("disks", () => {
+  test("are formatted once, and mounted with their options", async () => {
+    await using disk = await newDisk();
+    if (disk === undefined) return;
+    const { device, folder, target } = disk;
+    const kinds = await Promise.all([device, folder, join(folder, "missing")].map(here.isBlockDevice));
+    expect(kinds).toEqual([true, false, false]);
+    await expect(disk.mount({ mayFormat: false })).rejects.toThrow("has no file system");
+    await expect(disk.mount({ fsType: "../x" })).rejects.toThrow("is no name of a file system");
+    await expect(disk.mount({ fsType: "none" })).rejects.toThrow("needs the program mkfs.none");
+    await disk.mount();
+    fs.writeFileSync(join(target, "precious"), "kept");
+    await unmountTree(target);
+    await expect(disk.mount({ fsType: "xfs" })).rejects.toThrow("the device holds ext4");
+    await disk.mount({ options: ["noexec,nodelalloc"] });
+    expect(fs.readFileSync(join(target, "precious"), "utf8")).toBe("kept");
+    const line = fs
+      .readFileSync("/proc/self/mounts", "utf8")
+      .split("\n")
+      .find((each) => each.includes(target));
+    expect(line).toMatch(/ext4 rw,noexec,.*nodelalloc/);
+  });
+
+  test("that hold something else than a file system are not formatted", async () => {
+    await using disk = await newDisk();
+    if (disk === undefined) return;
+    const partitions = Buffer.alloc(512);
+    // One entry of the type Linux, from sector 2048 on, and the signature of a master boot record.
+    partitions.writeUInt8(0x83, 450);
+    partitions.writeUInt32LE(2048, 454);
+    partitions.writeUInt32LE(2048, 458);
+    partitions.writeUInt16BE(0x55aa, 510);
+    fs.writeFileSync(disk.device, partitions);
+    await expect(disk.mount()).rejects.toThrow("holds a partition table");
+    fs.writeFileSync(disk.device, Buffer.alloc(512));
+    await run(["mkswap", disk.device]);
+    await expect(disk.mount()).rejects.toThrow("holds swap");
+  });
+});
+
+describe.skipIf(!isRoot)("mount points", () => {
+  test("are removed without the files of the volume, also behind a link", async () => {
+    const root = newFolder();
+    for (const name of ["data", "real/pod/volume/inner"]) fs.mkdirSync(join(root, name), { recursive: true });
+    fs.writeFileSync(join(root, "data/precious"), "");
+    fs.symlinkSync("real", join(root, "link"));
+    mount({ source: join(root, "data"), target: join(root, "real/pod/volume/inner"), flags: MS.BIND });
+    await apart.removeMountPoint(join(root, "link/pod/volume"), join(root, "link"));
+    expect([fs.readdirSync(join(root, "real")), fs.readdirSync(join(root, "data"))]).toEqual([[], ["precious"]]);
+  });
+
+  test.skipIf(!fs.existsSync("/dev/fuse"))(
+    "whose server never answers hold up nothing, and can be removed",
+    async () => {
+      const root = newFolder();
+      const path = join(root, "silent");
+      fs.mkdirSync(path);
+      // No program reads the requests of this file system, so each access to it waits.
+      const device = fs.openSync("/dev/fuse", "r+");
+      try {
+        mount({
+          source: "silent",
+          target: path,
+          type: "fuse",
+          data: `fd=${device},rootmode=40000,user_id=0,group_id=0`,
+        });
+        const usage = apart.checkServer(path).catch(() => "failed");
+        await apart.makeMountPoint(path);
+        await apart.mountNfs({ server: "192.0.2.9", path: "/", options: [] }, path, signal);
+        expect(Bun.peek.status(usage)).toBe("pending");
+        await apart.removeMountPoint(path, root);
+        expect([await mountPointsBelow(root), fs.readdirSync(root)]).toEqual([[], []]);
+      } finally {
+        fs.closeSync(device);
+      }
+    },
+  );
+});

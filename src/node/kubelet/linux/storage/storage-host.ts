@@ -1,0 +1,116 @@
+/** StorageHost on Linux. Each call that a file system can hold up is made by `agent volume`, one process for each call. */
+import { mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
+import { dirname, join } from "node:path/posix";
+import { mountPointsBelow, pathsOnRemoteFileSystems, shareMountOf } from "#lib/linux/io.ts";
+import type { StorageHost } from "../../storage/storage-host.ts";
+import type { Operations, Outcome } from "./operations.ts";
+
+interface Limits {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+type Run = <Name extends keyof Operations>(
+  name: Name,
+  parameters: Parameters<Operations[Name]>,
+  limits?: Limits,
+) => Promise<Awaited<ReturnType<Operations[Name]>>>;
+
+const mountTimeoutMs = 60_000;
+const answerTimeoutMs = 10_000;
+/** A process that waits for a server may end only when the server is back, even after SIGKILL. */
+const killPatienceMs = 2_000;
+
+/** `agentCommand`: starts this program. Without it the calls are made in this process, and have no time limit. */
+export function createStorageHost(agentCommand?: readonly string[]): StorageHost {
+  const run = (agentCommand ? runner(agentCommand) : runHere) as Run;
+  const isMounted = async (path: string) => (await mountPointsBelow(path)).length > 0;
+  return {
+    async makeMountPoint(path) {
+      if (!(await isMounted(path))) await mkdir(path, { recursive: true, mode: 0o750 });
+    },
+    async removeMountPoint(path, root) {
+      if (await isMounted(path)) {
+        // The mount is gone at once. What can take long is to write its last changes to the server.
+        await run("unmount", [path], { timeoutMs: answerTimeoutMs }).catch(async (error: unknown) => {
+          if (await isMounted(path)) throw error;
+        });
+      }
+      await removeUnmounted(path);
+      for (let parent = dirname(path); parent.startsWith(`${root}/`); parent = dirname(parent)) {
+        await rmdir(parent).catch(unless("ENOENT", "ENOTEMPTY", "EBUSY"));
+      }
+    },
+    shareMounts: shareMountOf,
+    async mountNfs(share, target, signal) {
+      if (!(await isMounted(target))) await run("mountNfs", [share, target], { timeoutMs: mountTimeoutMs, signal });
+    },
+    isBlockDevice: async (path) => (await stat(path).catch(unless("ENOENT", "ENOTDIR")))?.isBlockDevice() ?? false,
+    async mountDisk(disk, target, signal) {
+      if (!(await isMounted(target))) await run("mountDisk", [disk, target], { signal });
+    },
+    growDisk: (device, target) => run("growDisk", [device, target]),
+    remoteUsage: (path) => run("usage", [path], { timeoutMs: answerTimeoutMs }),
+    async checkServer(path) {
+      if ((await pathsOnRemoteFileSystems([path])).length > 0)
+        await run("touch", [path], { timeoutMs: answerTimeoutMs });
+    },
+    prepareLocal: (path, sizeBytes) => run("prepareLocal", [path, sizeBytes]),
+    copyLocal: (copy, signal) => run("copyLocal", [copy], { signal }),
+    removeLocal: (path) => run("removeLocal", [path]),
+  };
+}
+
+/** Cannot enter a mounted file system: to remove a mount point fails with EBUSY. */
+async function removeUnmounted(path: string): Promise<void> {
+  try {
+    await rmdir(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT") return;
+    if (code === "ENOTDIR") return unlink(path).catch(unless("ENOENT", "ENOTDIR"));
+    if (code !== "ENOTEMPTY") throw error;
+    for (const name of await readdir(path)) await removeUnmounted(join(path, name));
+    await rmdir(path);
+  }
+}
+
+const unless =
+  (...codes: readonly string[]) =>
+  (error: NodeJS.ErrnoException): undefined => {
+    if (!codes.includes(error.code ?? "")) throw error;
+  };
+
+async function runHere(name: keyof Operations, parameters: readonly unknown[]): Promise<unknown> {
+  const { operations } = await import("./operations.ts");
+  return (operations[name] as (...of: readonly unknown[]) => unknown)(...parameters);
+}
+
+function runner(agentCommand: readonly string[]) {
+  return async (name: keyof Operations, parameters: readonly unknown[], limits: Limits = {}): Promise<unknown> => {
+    const { timeoutMs } = limits;
+    const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
+    const signal = AbortSignal.any([limits.signal ?? [], timeout ?? []].flat());
+    signal.throwIfAborted();
+    const child = Bun.spawn([...agentCommand, "volume", name, JSON.stringify(parameters)], {
+      stdin: "ignore",
+      stdout: "pipe",
+      stderr: "pipe",
+      env: {},
+      signal,
+      killSignal: "SIGKILL",
+    });
+    const givenUp = new Promise<undefined>((resolve) => {
+      signal.addEventListener("abort", () => setTimeout(resolve, killPatienceMs).unref(), { once: true });
+    });
+    const ended = await Promise.race([Promise.all([child.stdout.text(), child.stderr.text(), child.exited]), givenUp]);
+    if (ended?.[2] === 0) {
+      const outcome = JSON.parse(ended[0]) as Outcome;
+      if ("error" in outcome) throw new Error(outcome.error);
+      return outcome.result;
+    }
+    if (timeout?.aborted) throw new Error(`the server of the volume has not answered within ${timeoutMs! / 1000} s`);
+    signal.throwIfAborted();
+    throw new Error(`agent volume ${name} has ended with code ${ended?.[2]}: ${ended?.[1].trim()}`);
+  };
+}

@@ -1,0 +1,83 @@
+/**
+ * Shutdowns as systemd-logind announces them: a delay lock, and the signal PrepareForShutdown.
+ *
+ * `systemd-inhibit` and `busctl` come with logind, so the kubelet needs no client for D-Bus. Both end when their input is
+ * closed, and so with the kubelet.
+ */
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import type { Logger } from "#lib/base/index.ts";
+import type { ShutdownSource } from "./node-shutdown.ts";
+
+const service = "org.freedesktop.login1";
+const manager = [service, "/org/freedesktop/login1", `${service}.Manager`];
+/** Every user of the machine may send signals, so the sender matters. */
+const match = `type=signal,sender=${service},interface=${service}.Manager,member=PrepareForShutdown`;
+const monitor = [
+  "sh",
+  "-c",
+  'exec 3<&0; (read _ <&3; kill $$) >&- 2>&- & exec busctl monitor --json=short --match="$0"',
+  match,
+];
+const inhibit = ["systemd-inhibit", "--what=shutdown", "--mode=delay", "--who=kubun", "--why=Pods are stopping", "cat"];
+const reconnectMs = 5000;
+
+type Helper = Bun.Subprocess<"pipe", "pipe", "ignore">;
+
+export function createLogind(log: Logger): ShutdownSource {
+  const start = (command: string[]): Helper => Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "ignore" });
+  let lock: Helper | undefined;
+  let signals: Helper | undefined;
+  let isClosed = false;
+
+  function takeLock(): void {
+    if (lock?.exitCode !== null) lock = start(inhibit);
+  }
+
+  function release(): void {
+    void lock?.stdin.end();
+    lock = undefined;
+  }
+
+  async function follow(onChange: (isShuttingDown: boolean) => void): Promise<void> {
+    while (!isClosed) {
+      signals = start(monitor);
+      takeLock();
+      for await (const line of createInterface({ input: Readable.fromWeb(signals.stdout as never) })) {
+        const { member, payload } = JSON.parse(line) as { member?: string; payload?: { data?: unknown[] } };
+        if (member !== "PrepareForShutdown") continue;
+        const isShuttingDown = payload?.data?.[0] === true;
+        if (!isShuttingDown) takeLock();
+        onChange(isShuttingDown);
+      }
+      void signals.stdin.end();
+      // The bus has started again.
+      if (!isClosed) await Bun.sleep(reconnectMs);
+    }
+  }
+
+  return {
+    async watch(onChange) {
+      const delayUs = await readProperty("InhibitDelayMaxUSec");
+      follow(onChange).catch((error: unknown) => log.error("shutdowns are no longer noticed", { error }));
+      // A kubelet that starts during a shutdown has missed the signal.
+      if ((await readProperty("PreparingForShutdown")) === true) onChange(true);
+      return Number(delayUs) / 1000;
+    },
+    release,
+    close() {
+      isClosed = true;
+      release();
+      void signals?.stdin.end();
+    },
+  };
+}
+
+async function readProperty(name: string): Promise<unknown> {
+  if (Bun.which("busctl") === null) throw new Error("this machine has no systemd-logind");
+  const { exitCode, stdout, stderr } = await Bun.$`busctl --json=short --timeout=5 get-property ${manager} ${name}`
+    .quiet()
+    .nothrow();
+  if (exitCode !== 0) throw new Error(`systemd-logind does not answer: ${stderr.toString().trim()}`);
+  return (JSON.parse(stdout.toString()) as { data: unknown }).data;
+}

@@ -1,0 +1,146 @@
+/** What the pod network of a node has once for each IP family: gateway, rules and routes. */
+import {
+  addressBits,
+  cidrContains,
+  cidrOf,
+  cidrSize,
+  formatCidr,
+  hostCidr,
+  type IpFamily,
+  type Logger,
+} from "#lib/base/index.ts";
+import {
+  isErrno,
+  kernelHas,
+  NftBatch,
+  NftSocket,
+  readSysctl,
+  type RouteSocket,
+  RTPROT_KUBUN,
+} from "#lib/netlink/index.ts";
+import { gatewayOf } from "./ranges.ts";
+import { addHostPorts, type NetworkRules, removeHostPorts, tableBatch } from "./rules.ts";
+import { allowForwarding, disallowForwarding, type ForwardingOptions } from "./forwarding.ts";
+import type { Reservation } from "./pool.ts";
+import { enableForwarding, restoreForwarding } from "./router-settings.ts";
+
+export interface FamilyOptions extends Omit<NetworkRules, "table"> {
+  readonly log: Logger;
+  /** Holds the former values of kernel settings. */
+  readonly directory: string;
+}
+
+export class FamilyNetwork {
+  readonly family: IpFamily;
+  /** The node's address for its pods. */
+  readonly gateway: string;
+  readonly #options: FamilyOptions;
+  readonly #forwarding: ForwardingOptions;
+  /** Names of the nf_tables table. A replacement is created under the other name. */
+  readonly #tableNames: readonly [string, string];
+  #rules: NetworkRules;
+  #socket: NftSocket | undefined;
+
+  /** Throws if the ranges cannot work. */
+  constructor(options: FamilyOptions) {
+    const { podCidr, clusterCidr, devicePrefix, log } = options;
+    const range = `the pod CIDR ${formatCidr(podCidr)}`;
+    if (cidrSize(podCidr) < 8n) {
+      throw new Error(`${range} is too small: it needs a /${addressBits[podCidr.family] - 3} or larger`);
+    }
+    if (!cidrContains(clusterCidr, podCidr) || clusterCidr.prefixLength > podCidr.prefixLength) {
+      throw new Error(`${range} lies outside the cluster's ${formatCidr(clusterCidr)}`);
+    }
+    this.family = podCidr.family;
+    this.gateway = gatewayOf(podCidr);
+    this.#options = options;
+    this.#forwarding = { family: this.family, devicePrefix, log };
+    this.#tableNames = [`kubun-pods-${devicePrefix}-a`, `kubun-pods-${devicePrefix}-b`];
+    this.#rules = { ...options, table: this.#tableNames[0] };
+  }
+
+  /** `loopback`: the index of `lo`. */
+  start(route: RouteSocket, loopback: number, reservations: Iterable<Reservation>): void {
+    if (this.family === "IPv6" && readSysctl("net/ipv6/conf/lo/disable_ipv6") !== "0") {
+      const remedy = kernelHas("IPv6")
+        ? "set net.ipv6.conf.all.disable_ipv6 to 0"
+        : "start its kernel without ipv6.disable=1";
+      throw new Error(`the cluster uses IPv6, which is switched off on this machine; ${remedy}`);
+    }
+    enableForwarding(this.family, this.#options.directory);
+    route.addAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });
+    this.setRules(reservations);
+  }
+
+  get hasRules(): boolean {
+    return this.#nft.table(this.#rules.table) !== undefined;
+  }
+
+  /** Creates the new table before the old one is deleted: a packet that is on its way must always find one of them. */
+  setRules(reservations: Iterable<Reservation>): void {
+    const [old, ...surplus] = this.#tables();
+    this.#deleteTables(surplus);
+    const [first, second] = this.#tableNames;
+    this.#rules = { ...this.#rules, table: old === first ? second : first };
+    this.#nft.commit(tableBatch(this.#rules, reservations));
+    if (old !== undefined) this.#deleteTables([old]);
+    allowForwarding(this.#nft, this.#forwarding);
+  }
+
+  addHostPorts(reservation: Reservation): void {
+    const batch = new NftBatch(this.family);
+    addHostPorts(batch, this.#rules, reservation);
+    this.#nft.commit(batch);
+  }
+
+  /** `all`: the reservations of the node, with this one. */
+  removeHostPorts(reservation: Reservation, all: Iterable<Reservation>): void {
+    const batch = new NftBatch(this.family);
+    removeHostPorts(batch, this.#rules, reservation);
+    try {
+      this.#nft.commit(batch);
+    } catch (error) {
+      // `attach` failed before it set the rules, or another program has flushed them.
+      if (!isErrno(error, "ENOENT")) throw error;
+      this.setRules([...all].filter((each) => each !== reservation));
+    }
+  }
+
+  /** Deletes kubun's routes to pods of other nodes: those inside the cluster's CIDR, through a gateway. */
+  deletePeerRoutes(route: RouteSocket, kept: ReadonlySet<string>): void {
+    for (const { destination, protocol, gateway } of route.routes(this.family)) {
+      if (protocol !== RTPROT_KUBUN || gateway === undefined || kept.has(destination)) continue;
+      if (cidrContains(this.#options.clusterCidr, cidrOf(destination))) route.deleteRoute({ destination });
+    }
+  }
+
+  /** Works without `start`. */
+  destroy(route: RouteSocket, loopback: number | undefined): void {
+    if (!kernelHas(this.family)) return;
+    this.deletePeerRoutes(route, new Set());
+    this.#deleteTables(this.#tables());
+    disallowForwarding(this.#nft, this.#forwarding);
+    if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback, address: hostCidr(this.gateway) });
+    restoreForwarding(this.family, this.#options.directory);
+  }
+
+  /** The rules stay in force. */
+  close(): void {
+    this.#socket?.[Symbol.dispose]();
+    this.#socket = undefined;
+  }
+
+  #tables(): string[] {
+    return this.#tableNames.filter((table) => this.#nft.table(table) !== undefined);
+  }
+
+  #deleteTables(tables: readonly string[]): void {
+    const batch = new NftBatch(this.family);
+    for (const table of tables) batch.deleteTable(table);
+    this.#nft.commit(batch);
+  }
+
+  get #nft(): NftSocket {
+    return (this.#socket ??= new NftSocket(this.family));
+  }
+}

@@ -1,0 +1,427 @@
+/** Pods on real wires, in namespaces of the test's own. */
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { closeSync, existsSync, openSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { Logger } from "#lib/base/index.ts";
+import { nft, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
+import { setNetworkNamespace } from "#lib/linux/io.ts";
+import { codeOf, connectMachines, isRoot, TestNamespace } from "#test/netns/netns.ts";
+import { createPodNetwork, type NodePodNetwork } from "./network.ts";
+import type { AttachRequest } from "./types.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+
+const world = createSystemWorld({ level: "error" });
+const clusterCidr = "10.42.0.0/16";
+const podCidr = "10.42.0.0/24";
+const nodeAddress = "192.0.2.1";
+const outsideAddress = "192.0.2.9";
+const serviceCidr = "10.43.0.0/16";
+const dnsAddress = "10.43.0.10";
+
+let home: number;
+let directory: string;
+let node: TestNamespace;
+let network: NodePodNetwork;
+let cleanUp: Disposable[];
+
+function newNetwork(options: { readonly podCidr?: string; readonly directory?: string; readonly log?: Logger } = {}) {
+  return createPodNetwork({
+    world: options.log === undefined ? world : { ...world, log: options.log },
+    directory: options.directory ?? directory,
+    podCidr: options.podCidr ?? podCidr,
+    clusterCidr,
+    reserved: { ports: [6443], serviceCidr },
+  });
+}
+
+function namespace(): TestNamespace {
+  const made = new TestNamespace();
+  cleanUp.push(made);
+  return made;
+}
+
+async function pod(
+  sandboxId: string,
+  portMappings: AttachRequest["portMappings"] = [],
+  of: NodePodNetwork = network,
+): Promise<{ readonly namespace: TestNamespace; readonly ip: string }> {
+  const made = namespace();
+  const { ips } = await of.attach({ sandboxId, netnsPath: made.path, portMappings });
+  return { namespace: made, ip: ips[0] ?? "" };
+}
+
+/** Another machine on the node's network. */
+function outside(options: { readonly gateway: boolean }): TestNamespace {
+  const machine = namespace();
+  connectMachines(node, machine, { subnet: "192.0.2.0/24", nodeAddress, machineAddress: outsideAddress });
+  if (!options.gateway) return machine;
+  using route = machine.run(() => new RouteSocket());
+  route.setRoute({ destination: "10.42.0.0/16", gateway: nodeAddress });
+  return machine;
+}
+
+/** A connection that carries a word; tells whom the server saw. */
+function reach(client: TestNamespace, address: string, port: number, server: TestNamespace, serverPort = port): string {
+  using listener = server.listen("0.0.0.0", serverPort);
+  using connection = client.connect(address, port);
+  using accepted = listener.accept();
+  connection.write("ping");
+  expect(accepted.read()).toBe("ping");
+  return accepted.peer;
+}
+
+const tcp = (containerPort: number, hostPort: number, hostIp = ""): AttachRequest["portMappings"][number] => ({
+  protocol: "TCP",
+  containerPort,
+  hostPort,
+  hostIp,
+});
+
+describe.skipIf(!isRoot)("pod network", () => {
+  beforeEach(async () => {
+    cleanUp = [];
+    directory = testFolder();
+    home = openSync("/proc/thread-self/ns/net", "r");
+    node = new TestNamespace().loopbackUp();
+    setNetworkNamespace(node.fd);
+    network = newNetwork();
+    await network.start();
+  });
+
+  afterEach(async () => {
+    await network.destroy();
+    for (const each of cleanUp.reverse()) each[Symbol.dispose]();
+    setNetworkNamespace(home);
+    closeSync(home);
+    node[Symbol.dispose]();
+  });
+
+  test("pods reach each other, the node, and themselves", async () => {
+    const a = await pod("a");
+    const b = await pod("b");
+    expect([a.ip, b.ip]).toEqual(["10.42.0.2", "10.42.0.3"]);
+    expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
+    expect(reach(a.namespace, a.ip, 80, a.namespace)).toBe(a.ip);
+    expect(reach(a.namespace, "127.0.0.1", 80, a.namespace)).toBe("127.0.0.1");
+    expect(reach(a.namespace, network.gateways[0]!, 80, node)).toBe(a.ip);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
+  });
+
+  test("what others took down is found and comes back", async () => {
+    const a = await pod("a", [tcp(80, 8080)]);
+    const b = await pod("b");
+    expect(await network.check()).toEqual([]);
+    using route = new RouteSocket();
+    const device = route.links().find(({ name }) => name.endsWith("2a0002"))!;
+    route.deleteLink(device.index);
+    expect(await network.check()).toEqual(["a"]);
+    await network.attach({ sandboxId: "a", netnsPath: a.namespace.path, portMappings: [tcp(80, 8080)] });
+    expect(await network.check()).toEqual([]);
+    expect(reach(b.namespace, a.ip, 80, a.namespace)).toBe(b.ip);
+
+    using rules = new NftSocket();
+    const table = [`kubun-pods-${device.name.slice(0, 8)}-a`, `kubun-pods-${device.name.slice(0, 8)}-b`];
+    rules.commit(new NftBatch().deleteTable(table.find((name) => rules.table(name) !== undefined)!));
+    expect(await network.check()).toEqual([]);
+    expect(reach(node, "127.0.0.1", 8080, a.namespace, 80)).toBe(network.gateways[0]!);
+  });
+
+  test("what leaves the cluster looks like the node; what stays inside does not", async () => {
+    const machine = outside({ gateway: true });
+    const a = await pod("a");
+    expect(reach(a.namespace, outsideAddress, 80, machine)).toBe(nodeAddress);
+    expect(reach(machine, a.ip, 80, a.namespace)).toBe(outsideAddress);
+    using route = machine.run(() => new RouteSocket());
+    const loopback = route.link("lo")?.index ?? 0;
+    route.setUp(loopback);
+    route.addAddress({ interfaceIndex: loopback, address: "10.42.1.7/32" });
+    network.setPeers([{ podCidr: "10.42.1.0/24", address: outsideAddress }]);
+    expect(reach(a.namespace, "10.42.1.7", 80, machine)).toBe(a.ip);
+    expect(reach(node, "10.42.1.7", 80, machine)).toBe(network.gateways[0]!);
+    network.setPeers([]);
+    using here = new RouteSocket();
+    expect(here.routes("IPv4").some((each) => each.destination === "10.42.1.0/24")).toBe(false);
+  });
+
+  test("nodes behind a router: pods reach each other with their own addresses, strangers reach none", async () => {
+    const router = namespace();
+    const far = namespace();
+    connectMachines(node, router, { subnet: "192.0.2.0/24", nodeAddress, machineAddress: outsideAddress });
+    const farAddress = "198.51.100.1";
+    connectMachines(router, far, {
+      subnet: "198.51.100.0/24",
+      nodeAddress: "198.51.100.9",
+      machineAddress: farAddress,
+    });
+    router.run(() => writeSysctl("net/ipv4/ip_forward", "1"));
+    const routeFrom = (machine: TestNamespace, gateway: string) => {
+      using route = machine.run(() => new RouteSocket());
+      route.setRoute({ destination: "0.0.0.0/0", gateway });
+    };
+    routeFrom(node, outsideAddress);
+    routeFrom(far, "198.51.100.9");
+    const a = await pod("a");
+    const there = newNetwork({ podCidr: "10.42.1.0/24", directory: testFolder() });
+    setNetworkNamespace(far.fd);
+    await there.start();
+    const b = await pod("b", [], there);
+    there.setPeers([{ podCidr, address: nodeAddress }]);
+    setNetworkNamespace(node.fd);
+    network.setPeers([{ podCidr: "10.42.1.0/24", address: farAddress }]);
+    expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
+    expect(reach(b.namespace, a.ip, 80, a.namespace)).toBe(b.ip);
+    expect(reach(b.namespace, network.gateways[0]!, 80, node)).toBe(b.ip);
+
+    // The node itself has another address than packets that it passes on for others.
+    expect(reach(node, b.ip, 80, b.namespace)).toBe(network.gateways[0]!);
+    using rules = new NftSocket();
+    const batch = new NftBatch().addTable("proxy");
+    batch.addChain("proxy", "postrouting", { type: "nat", hook: "postrouting", priority: 100 });
+    rules.commit(batch.addRule("proxy", "postrouting", [nft.masquerade()]));
+    using routes = router.run(() => new RouteSocket());
+    routes.setRoute({ destination: "10.42.0.0/16", gateway: nodeAddress });
+    expect(reach(router, b.ip, 80, b.namespace)).toBe("10.42.0.0");
+    rules.commit(new NftBatch().deleteTable("proxy"));
+
+    // Full packets are too large for the tunnel, so the kernel tells the pod to send smaller ones.
+    using listener = b.namespace.listen("0.0.0.0", 81);
+    using connection = a.namespace.connect(b.ip, 81);
+    using accepted = listener.accept();
+    connection.write("x".repeat(20_000));
+    let length = 0;
+    while (length < 20_000) length += accepted.read().length;
+
+    // Without its peer in the list, the node takes nothing from it.
+    network.setPeers([{ podCidr: "10.42.2.0/24", address: "198.51.100.7" }]);
+    expect(codeOf(() => reach(b.namespace, a.ip, 80, a.namespace))).toBeDefined();
+    network.setPeers([]);
+    using route = new RouteSocket();
+    expect(route.links().filter(({ name }) => name.endsWith("vxlan"))).toEqual([]);
+    setNetworkNamespace(far.fd);
+    await there.destroy();
+    setNetworkNamespace(node.fd);
+  });
+
+  test("a pod cannot send from an address that is not its own, nor to the node's loopback", async () => {
+    const a = await pod("a");
+    const b = await pod("b");
+    using route = a.namespace.run(() => new RouteSocket());
+    const interfaceIndex = route.link("eth0")?.index ?? 0;
+    route.addAddress({ interfaceIndex, address: "10.42.0.99/32" });
+    using server = b.namespace.udp("0.0.0.0", 53);
+    using forger = a.namespace.udp("10.42.0.99");
+    using honest = a.namespace.udp(a.ip);
+    forger.send("forged", { address: b.ip, port: 53 });
+    honest.send("honest", { address: b.ip, port: 53 });
+    expect(server.receive()).toMatchObject({ text: "honest", address: a.ip });
+    // UDP: nothing needs to find its way back to show that something came in.
+    using secret = node.udp("127.0.0.1", 7777);
+    route.deleteAddress({ interfaceIndex: route.link("lo")?.index ?? 0, address: "127.0.0.1/8" });
+    route.setRoute({ destination: "127.0.0.1/32", gateway: network.gateways[0]!, interfaceIndex, onlink: true });
+    const knock = () => {
+      honest.send("knock", { address: "127.0.0.1", port: 7777 });
+      return codeOf(() => secret.receive({ timeoutMs: 20 }));
+    };
+    expect(knock()).toBe("EAGAIN");
+    // Only the rules keep it out.
+    using tables = new NftSocket();
+    for (const table of tables.tables()) tables.commit(new NftBatch().deleteTable(table));
+    expect(knock()).toBeUndefined();
+  });
+
+  test("host ports: on every address of the node, from everywhere, until the pod goes", async () => {
+    const machine = outside({ gateway: false });
+    const client = await pod("client");
+    const a = await pod("a", [tcp(8080, 80), tcp(9090, 81, nodeAddress)]);
+    expect(reach(machine, nodeAddress, 80, a.namespace, 8080)).toBe(outsideAddress);
+    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
+    expect(reach(node, nodeAddress, 80, a.namespace, 8080)).toBe(nodeAddress);
+    expect(reach(client.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(client.ip);
+    expect(reach(a.namespace, nodeAddress, 80, a.namespace, 8080)).toBe(network.gateways[0]!);
+    expect(reach(machine, nodeAddress, 81, a.namespace, 9090)).toBe(outsideAddress);
+    expect(codeOf(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
+    await expect(pod("b", [tcp(1, 80)])).rejects.toThrow("host port 80/TCP is in use");
+    await network.detach("a");
+    expect(codeOf(() => machine.connect(nodeAddress, 80))).toBe("ECONNREFUSED");
+    const b = await pod("b", [tcp(1, 80)]);
+    expect(reach(machine, nodeAddress, 80, b.namespace, 1)).toBe(outsideAddress);
+  });
+
+  test("host ports take no traffic that is meant for others", async () => {
+    const machine = outside({ gateway: true });
+    const client = await pod("client");
+    const a = await pod("a", [tcp(8080, 80, outsideAddress), tcp(8081, 81, dnsAddress), tcp(8082, 82)]);
+    using there = machine.listen(outsideAddress, 80);
+    using dns = node.run(() => {
+      using route = new RouteSocket();
+      route.addAddress({ interfaceIndex: route.link("lo")?.index ?? 0, address: `${dnsAddress}/32` });
+      return node.listen(dnsAddress, 82);
+    });
+    for (const from of [node, client.namespace]) {
+      using _outside = from.connect(outsideAddress, 80);
+      expect(there.hasConnection).toBe(true);
+      using _dns = from.connect(dnsAddress, 82);
+      expect(dns.hasConnection).toBe(true);
+      expect(codeOf(() => from.connect(dnsAddress, 81))).toBe("ECONNREFUSED");
+    }
+    expect(reach(machine, nodeAddress, 82, a.namespace, 8082)).toBe(outsideAddress);
+  });
+
+  test("host ports never are those of the node itself", async () => {
+    await expect(pod("a", [tcp(8080, 6443)])).rejects.toThrow("host port 6443/TCP belongs to the node");
+    using _ssh = node.listen("0.0.0.0", 22);
+    await expect(pod("b", [tcp(8080, 22)])).rejects.toThrow("host port 22/TCP is in use by a program of the node");
+    await expect(pod("c", [tcp(8080, 22, nodeAddress)])).rejects.toThrow("host port 22/TCP is in use");
+    using _resolver = node.udp("127.0.0.1", 53);
+    await expect(pod("d", [{ ...tcp(53, 53), protocol: "UDP" }])).rejects.toThrow("host port 53/UDP is in use");
+    await pod("e", [{ ...tcp(53, 53, nodeAddress), protocol: "UDP" }]);
+  });
+
+  test("the node has no IPv6 on the devices of pods, whose router advertisements it would follow", async () => {
+    await pod("a");
+    expect(readSysctl(`net/ipv6/conf/${network.deviceOf("a")}/disable_ipv6`) ?? "1").toBe("1");
+  });
+
+  test("attach is idempotent and repairs what is half done", async () => {
+    const made = namespace();
+    const request = { sandboxId: "a", netnsPath: made.path, portMappings: [] };
+    const first = await network.attach(request);
+    using route = new RouteSocket();
+    const device = () => route.links().find((each) => each.name.startsWith("kub"));
+    const { index } = device()!;
+    expect(await network.attach(request)).toEqual(first);
+    expect(device()?.index).toBe(index);
+    route.deleteRoute({ destination: `${first.ips[0]}/32` });
+    expect(await network.attach(request)).toEqual(first);
+    expect(reach(node, first.ips[0] ?? "", 80, made)).toBe(network.gateways[0]!);
+    await network.detach("a");
+    await network.detach("a");
+    await network.detach("never");
+    // The namespace lives on without its wire; the same sandbox may come again.
+    const again = await network.attach(request);
+    expect(again.ips).not.toEqual(first.ips);
+    expect(reach(node, again.ips[0] ?? "", 80, made)).toBe(network.gateways[0]!);
+  });
+
+  test("a failed attach leaves nothing behind", async () => {
+    await expect(network.attach({ sandboxId: "a", netnsPath: "/nonexistent", portMappings: [] })).rejects.toThrow();
+    expect(readdirSync(join(directory, "addresses"))).toEqual([]);
+    using route = new RouteSocket();
+    expect(route.links().map((each) => each.name)).toEqual(["lo"]);
+  });
+
+  test("a released address rests while others are free, and exhaustion says what to do", async () => {
+    await network.destroy();
+    network = newNetwork({ podCidr: "10.42.0.0/29" });
+    await network.start();
+    const ips: string[] = [];
+    for (let index = 0; index < 12; index++) {
+      ips.push((await pod(`s${index}`)).ip);
+      await network.detach(`s${index}`);
+    }
+    const cycle = ["10.42.0.2", "10.42.0.3", "10.42.0.4", "10.42.0.5", "10.42.0.6"];
+    expect(ips).toEqual([...cycle, ...cycle, ...cycle.slice(0, 2)]);
+    for (let index = 0; index < 5; index++) await pod(`t${index}`);
+    await expect(pod("one too many")).rejects.toThrow("no free pod address in 10.42.0.0/29");
+  });
+
+  test("a restart keeps reservations, host ports and running pods", async () => {
+    const a = await pod("a", [tcp(8080, 80)]);
+    const b = await pod("b");
+    await network.detach("b");
+    writeFileSync(join(directory, "addresses", "10.42.0.4"), "");
+    const again = newNetwork();
+    await again.start();
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
+    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
+    expect(await again.attach({ sandboxId: "a", netnsPath: a.namespace.path, portMappings: [tcp(8080, 80)] })).toEqual({
+      ips: [a.ip],
+    });
+    // Neither the address that just rested nor the torn reservation is handed out.
+    expect((await pod("c", [], again)).ip).toBe("10.42.0.5");
+    expect(b.ip).toBe("10.42.0.3");
+    await again.retain(new Set(["a"]));
+    expect(readdirSync(join(directory, "addresses"))).toEqual([a.ip]);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
+  });
+
+  test("host ports are put back after somebody flushed the rules", async () => {
+    using tables = new NftSocket();
+    const a = await pod("a", [tcp(8080, 80)]);
+    const b = await pod("b", [tcp(8080, 81)]);
+    for (const table of tables.tables()) tables.commit(new NftBatch().deleteTable(table));
+    await network.detach("b");
+    expect(reach(node, "127.0.0.1", 80, a.namespace, 8080)).toBe(network.gateways[0]!);
+    expect(codeOf(() => node.connect("127.0.0.1", 81))).toBe("ECONNREFUSED");
+    expect(b.ip).not.toBe(a.ip);
+  });
+
+  test("two agents on one host do not disturb each other", async () => {
+    const otherDirectory = testFolder();
+    const other = newNetwork({ directory: otherDirectory, podCidr: "10.42.1.0/24" });
+    await other.start();
+    const a = await pod("same-name");
+    const b = await pod("same-name", [], other);
+    expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
+    await other.destroy();
+    expect(existsSync(otherDirectory)).toBe(false);
+    expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
+  });
+
+  test("destroy leaves nothing, even without start", async () => {
+    await pod("a", [tcp(8080, 80)]);
+    await pod("b");
+    expect(readSysctl("net/ipv4/ip_forward")).toBe("1");
+    await newNetwork().destroy();
+    using route = new RouteSocket();
+    using tables = new NftSocket();
+    expect(route.links().map((each) => each.name)).toEqual(["lo"]);
+    expect(route.routes("IPv4")).toEqual([]);
+    expect(route.addresses("IPv4").map((each) => each.address)).toEqual(["127.0.0.1/8"]);
+    expect(tables.tables()).toEqual([]);
+    expect(existsSync(directory)).toBe(false);
+    expect(readSysctl("net/ipv4/ip_forward")).toBe("0");
+  });
+
+  test("passes a firewall that drops forwarded packets, as Docker's does, and leaves it as it was", async () => {
+    using tables = new NftSocket();
+    const a = await pod("a");
+    const b = await pod("b");
+    tables.commit(
+      new NftBatch()
+        .addTable("filter")
+        .addChain("filter", "DOCKER-USER")
+        .addChain("filter", "FORWARD", { type: "filter", hook: "forward", priority: 0, policy: "drop" })
+        .addRule("filter", "FORWARD", [nft.verdict({ type: "jump", chain: "DOCKER-USER" })]),
+    );
+    expect(codeOf(() => a.namespace.connect(b.ip, 80, { timeoutMs: 50 }))).toBe("EINPROGRESS");
+    const again = newNetwork();
+    await again.start();
+    expect(reach(a.namespace, b.ip, 80, b.namespace)).toBe(a.ip);
+    await newNetwork().start();
+    expect(tables.rules("filter", "DOCKER-USER")).toHaveLength(2);
+    await again.destroy();
+    expect(tables.rules("filter", "DOCKER-USER")).toEqual([]);
+    expect(tables.rules("filter", "FORWARD")).toHaveLength(1);
+  });
+
+  test("says so when a firewall of another kind drops forwarded packets", async () => {
+    using tables = new NftSocket();
+    tables.commit(
+      new NftBatch()
+        .addTable("somebody")
+        .addChain("somebody", "forward", { type: "filter", hook: "forward", priority: 0, policy: "drop" }),
+    );
+    const warnings: string[] = [];
+    const log: Logger = { ...world.log, warn: (message) => void warnings.push(message), with: () => log };
+    await newNetwork({ log }).start();
+    expect(warnings).toHaveLength(1);
+    expect(warnings[0]).toContain("nf_tables chain somebody/forward drops forwarded packets");
+  });
+
+  test("refuses CIDRs that cannot work", () => {
+    expect(() => newNetwork({ podCidr: "10.42.0.0/30" })).toThrow("too small");
+    expect(() => newNetwork({ podCidr: "10.50.0.0/24" })).toThrow("outside the cluster's");
+  });
+});

@@ -1,0 +1,301 @@
+/** The pod network of one node: addresses, devices, routes and rules. */
+import {
+  type Cancel,
+  cidrOf,
+  cidrsOf,
+  familyOf,
+  formatCidr,
+  hostCidr,
+  ipFamilies,
+  type World,
+} from "#lib/base/index.ts";
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { isErrno, RouteSocket } from "#lib/netlink/index.ts";
+import { type Listener, parseListeners } from "./listeners.ts";
+import { digestOf } from "./ranges.ts";
+import { hostPortConflict, isReserved, isTaken, type Reserved } from "./rules.ts";
+import type { AttachRequest, PeerNode, PodNetwork } from "./types.ts";
+import { FamilyNetwork } from "./family-network.ts";
+import { type OverlayOptions, setOverlay } from "./overlay.ts";
+import { AddressPool, type Reservation } from "./pool.ts";
+import { wirePod } from "./wiring.ts";
+
+/** With two IP families, each CIDR is a list with a comma: `10.42.0.0/24,fd00:42::/64`. */
+export interface PodNetworkOptions {
+  readonly world: World;
+  /** Holds address reservations. Its path also tells the devices of several agents on one host apart. */
+  readonly directory: string;
+  /**
+   * Pod CIDR of this node, e.g. `10.42.0.0/24`. Its first address is the pods' gateway and the node's address for them.
+   */
+  readonly podCidr: string;
+  /** Pod CIDR of the cluster, e.g. `10.42.0.0/16`. Traffic inside it is not masqueraded. */
+  readonly clusterCidr: string;
+  /** Default: that of the device with the default route, or 1500. */
+  readonly mtu?: number;
+  /** What host ports cannot take: TCP ports of the node, and addresses of Services. */
+  readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
+}
+
+export interface NodePodNetwork extends PodNetwork {
+  /** The node's address for its pods in each IP family, e.g. `10.42.0.1`. They are on `lo` after `start`. */
+  readonly gateways: readonly string[];
+  /**
+   * Sets the routes to the pods of other nodes and removes all former ones: direct ones to nodes on the same segment,
+   * through VXLAN to all others. Throws when some routes could not be set; all others are in force.
+   */
+  setPeers(peers: readonly PeerNode[]): void;
+}
+
+const loopbackDevice = "lo";
+/**
+ * Deleting a device blocks for some 15 ms. Usually the pod's namespace ends right after `detach`, and the kernel
+ * deletes the device in the background. So `detach` only removes the route, and devices that are left are deleted
+ * together after this time.
+ */
+const reapDelayMs = 2000;
+
+export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
+  return new RoutedPodNetwork(options);
+}
+
+class RoutedPodNetwork implements NodePodNetwork {
+  readonly gateways: readonly string[];
+  readonly #options: PodNetworkOptions;
+  readonly #pool: AddressPool;
+  readonly #families: readonly FamilyNetwork[];
+  readonly #devicePrefix: string;
+  readonly #reserved: Reserved | undefined;
+  #route: RouteSocket | undefined;
+  readonly #reapGroup: number;
+  #cancelReap: Cancel | undefined;
+  #mtu = 0;
+
+  constructor(options: PodNetworkOptions) {
+    const { world, directory } = options;
+    const hash = createHash("sha256").update(resolve(directory)).digest();
+    const devicePrefix = `kub${hash.toString("hex").slice(0, 5)}`;
+    const reserved = options.reserved && { ...options.reserved, serviceCidrs: cidrsOf(options.reserved.serviceCidr) };
+    const podCidrs = cidrsOf(options.podCidr);
+    const clusterCidrs = cidrsOf(options.clusterCidr);
+    this.#families = podCidrs.map((podCidr) => {
+      const clusterCidr = clusterCidrs.find(({ family }) => family === podCidr.family) ?? clusterCidrs[0]!;
+      return new FamilyNetwork({ log: world.log, directory, devicePrefix, podCidr, clusterCidr, reserved });
+    });
+    this.gateways = this.#families.map(({ gateway }) => gateway);
+    this.#options = options;
+    this.#devicePrefix = devicePrefix;
+    this.#reserved = reserved;
+    this.#pool = new AddressPool(join(directory, "addresses"), podCidrs);
+    // Link groups are shared by all programs of the host. A high random number avoids collisions.
+    this.#reapGroup = (hash.readUInt32LE() & 0x3fffffff) + 0x40000000;
+  }
+
+  async start(): Promise<void> {
+    if (this.#route !== undefined) return;
+    try {
+      this.#route = new RouteSocket();
+      this.#prepare(this.#route);
+    } catch (error) {
+      this.#close();
+      const reason = isErrno(error, "EPERM", "EACCES") ? "it needs root (CAP_NET_ADMIN)" : (error as Error).message;
+      throw new Error(`cannot set up the pod network: ${reason}`, { cause: error });
+    }
+  }
+
+  async attach(request: AttachRequest): Promise<{ readonly ips: readonly string[] }> {
+    const route = this.#started();
+    const existing = this.#pool.get(request.sandboxId);
+    if (existing === undefined) {
+      this.#checkHostPorts(request.portMappings);
+    }
+    const reservation = this.#pool.reserve(request);
+    try {
+      const addresses = reservation.addresses.map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
+      wirePod(route, request.netnsPath, { device: this.#device(reservation), addresses, mtu: this.#mtu });
+      for (const family of this.#families) family.addHostPorts(reservation);
+    } catch (error) {
+      if (existing === undefined) this.#release(reservation);
+      throw error;
+    }
+    return { ips: reservation.addresses };
+  }
+
+  #checkHostPorts(wanted: AttachRequest["portMappings"]): void {
+    const reserved = this.#reserved;
+    const conflict = hostPortConflict(wanted, this.#pool.list());
+    if (conflict !== undefined) throw new Error(`host port ${conflict.hostPort}/${conflict.protocol} is in use`);
+    for (const mapping of wanted) {
+      const port = `host port ${mapping.hostPort}/${mapping.protocol}`;
+      if (isReserved(mapping, reserved)) throw new Error(`${port} belongs to the node`);
+      if (isTaken(mapping, listenersOf(mapping.protocol), reserved)) {
+        throw new Error(`${port} is in use by a program of the node`);
+      }
+    }
+  }
+
+  deviceOf(sandboxId: string): string | undefined {
+    const reservation = this.#pool.get(sandboxId);
+    return reservation && this.#device(reservation);
+  }
+
+  async detach(sandboxId: string): Promise<void> {
+    const reservation = this.#pool.get(sandboxId);
+    if (reservation !== undefined) this.#release(reservation);
+  }
+
+  async retain(sandboxIds: ReadonlySet<string>): Promise<void> {
+    const stale = [...this.#pool.list()].filter((reservation) => !sandboxIds.has(reservation.sandboxId));
+    for (const reservation of stale) this.#release(reservation);
+  }
+
+  async check(): Promise<readonly string[]> {
+    const route = this.#started();
+    const reservations = [...this.#pool.list()];
+    for (const family of this.#families.filter(({ hasRules }) => !hasRules)) {
+      this.#options.world.log.warn("the pod network's rules are gone; making them anew", { family: family.family });
+      family.setRules(reservations);
+    }
+    const present = new Set(route.links().map(({ name }) => name));
+    return reservations
+      .filter((reservation) => !present.has(this.#device(reservation)))
+      .map(({ sandboxId }) => sandboxId);
+  }
+
+  setPeers(peers: readonly PeerNode[]): void {
+    const route = this.#started();
+    const wanted = new Map(peers.map((peer) => [formatCidr(cidrOf(peer.podCidr)), peer]));
+    const problems: unknown[] = [];
+    const remote: PeerNode[] = [];
+    for (const [destination, peer] of wanted) {
+      // Other nodes know this node by this address. Packets that it only passes on have another one.
+      const preferredSource = this.#gatewayFor(destination);
+      if (preferredSource === undefined) continue;
+      try {
+        if (familyOf(peer.address) === familyOf(destination) && route.gatewayTo(peer.address) === undefined) {
+          route.setRoute({ destination, gateway: peer.address, preferredSource });
+        } else remote.push({ ...peer, podCidr: destination });
+      } catch (error) {
+        // An unreachable node must not prevent the routes to the others.
+        problems.push(error);
+      }
+    }
+    try {
+      setOverlay(route, this.#overlay(), remote);
+    } catch (error) {
+      problems.push(error);
+    }
+    for (const family of this.#families) family.deletePeerRoutes(route, new Set(wanted.keys()));
+    if (problems.length > 0)
+      throw new AggregateError(problems, `${problems.length} routes to other nodes cannot be set`);
+  }
+
+  async destroy(): Promise<void> {
+    const route = (this.#route ??= new RouteSocket());
+    try {
+      this.#discard(route, () => true);
+      this.#cancelReap?.();
+      this.#cancelReap = undefined;
+      route.deleteLinkGroup(this.#reapGroup);
+      setOverlay(route, this.#overlay(), []);
+      for (const family of this.#families) family.destroy(route, route.link(loopbackDevice)?.index);
+      this.#pool.load();
+      this.#pool.clear();
+      rmSync(this.#options.directory, { recursive: true, force: true });
+    } finally {
+      this.#close();
+    }
+  }
+
+  #close(): void {
+    for (const family of this.#families) family.close();
+    this.#route?.[Symbol.dispose]();
+    this.#route = undefined;
+  }
+
+  #prepare(route: RouteSocket): void {
+    this.#pool.load();
+    this.#mtu = this.#options.mtu ?? uplinkMtu(route);
+    const loopback = route.link(loopbackDevice);
+    if (loopback === undefined) throw new Error("this network namespace has no lo");
+    if (!loopback.up) route.setUp(loopback.index);
+    for (const family of this.#families) family.start(route, loopback.index, this.#pool.list());
+    const inUse = new Set([...this.#pool.list()].map((reservation) => this.#device(reservation)));
+    inUse.add(this.#overlay().name);
+    this.#discard(route, (device) => !inUse.has(device));
+  }
+
+  /** Link group of devices that wait for their deletion. */
+  #discard(route: RouteSocket, select: (device: string) => boolean): void {
+    for (const { name, index } of route.links()) {
+      if (name.startsWith(this.#devicePrefix) && select(name)) this.#discardLink(route, index);
+    }
+  }
+
+  #discardLink(route: RouteSocket, index: number): void {
+    try {
+      route.setLink(index, { group: this.#reapGroup });
+    } catch (error) {
+      // The pod's namespace has ended in the meantime, and the kernel has deleted the device.
+      if (!isErrno(error, "ENODEV")) throw error;
+      return;
+    }
+    this.#cancelReap ??= this.#options.world.clock.after(reapDelayMs, () => {
+      this.#cancelReap = undefined;
+      try {
+        this.#route?.deleteLinkGroup(this.#reapGroup);
+      } catch (error) {
+        this.#options.world.log.warn("could not delete network devices of gone pods", { error });
+      }
+    });
+  }
+
+  #release(reservation: Reservation): void {
+    const route = this.#started();
+    for (const address of reservation.addresses) route.deleteRoute({ destination: hostCidr(address) });
+    const link = route.link(this.#device(reservation));
+    if (link !== undefined) this.#discardLink(route, link.index);
+    for (const family of this.#families) family.removeHostPorts(reservation, this.#pool.list());
+    this.#pool.release(reservation);
+  }
+
+  /** The gateway in the family of an address or range. Undefined if the node lacks that family. */
+  #gatewayFor(address: string): string | undefined {
+    return this.gateways.find((gateway) => familyOf(gateway) === familyOf(address));
+  }
+
+  #overlay(): OverlayOptions {
+    return { name: `${this.#devicePrefix}-vxlan`, podCidrs: cidrsOf(this.#options.podCidr), mtu: this.#mtu };
+  }
+
+  /** A name has room for seven more digits. */
+  #device({ addresses }: Reservation): string {
+    const digest = Buffer.from(digestOf(addresses[0]!)).readUInt32BE();
+    return `${this.#devicePrefix}${(digest & 0x0fffffff).toString(16)}`;
+  }
+
+  #started(): RouteSocket {
+    if (this.#route === undefined) throw new Error("the pod network is not started");
+    return this.#route;
+  }
+}
+
+/** In the network namespace of the calling thread. */
+function listenersOf(protocol: "TCP" | "UDP"): readonly Listener[] {
+  const name = protocol === "TCP" ? "tcp" : "udp";
+  return [name, `${name}6`].flatMap((table) => {
+    const path = `/proc/thread-self/net/${table}`;
+    // A kernel without IPv6 has only the first table.
+    return existsSync(path) ? parseListeners(name, readFileSync(path, "utf8")) : [];
+  });
+}
+
+function uplinkMtu(route: RouteSocket): number {
+  const routes = ipFamilies.flatMap((family) => route.routes(family));
+  const uplink = routes.find(({ destination }) => destination.endsWith("/0"));
+  return (
+    route.links().find((link) => link.index === uplink?.interfaceIndex && link.name !== loopbackDevice)?.mtu ?? 1500
+  );
+}

@@ -1,0 +1,141 @@
+/**
+ * Reservations of pod addresses: one small file for each address, created exclusively, so that no crash assigns an
+ * address twice.
+ *
+ * A crash between creation and writing leaves an empty file. It blocks its address until `retain` removes it. Addresses
+ * are assigned in turn, so that a released one stays unused as long as possible: rules and connections to it may still
+ * exist.
+ *
+ * With two IP families, a pod has the same place in both ranges, and its file is named after its first address.
+ */
+import { addressAt, type Cidr, cidrSize, formatCidr, formats, parseIp, refuseNewerFormat } from "#lib/base/index.ts";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, unlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { AttachRequest } from "./types.ts";
+
+export interface Reservation {
+  readonly sandboxId: string;
+  /** One for each range of the node. */
+  readonly addresses: readonly string[];
+  readonly portMappings: AttachRequest["portMappings"];
+}
+
+/** The network's own address and the gateway come before this one. */
+const firstOffset = 2;
+/** Of a larger range, only so many addresses are used. */
+const sizeMax = 65_536n;
+
+export class AddressPool {
+  readonly #directory: string;
+  readonly #ranges: readonly Cidr[];
+  /** The number of addresses that pods can have. */
+  readonly #count: number;
+  /** By the first address. */
+  readonly #byAddress = new Map<string, Reservation>();
+  readonly #bySandbox = new Map<string, Reservation>();
+  /** Where the search for a free address begins: the number of pods' addresses before it. */
+  #next = 0;
+
+  constructor(directory: string, ranges: readonly Cidr[]) {
+    this.#directory = directory;
+    this.#ranges = ranges;
+    const size = ranges.map(cidrSize).reduce((least, each) => (each < least ? each : least), sizeMax);
+    // The last address of an IPv4 network is for broadcasts.
+    this.#count = Number(size) - firstOffset - 1;
+  }
+
+  /**
+   * Reads the reservations of earlier runs. Addresses outside the CIDR, which may have changed, stay reserved until
+   * released.
+   */
+  load(): void {
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    this.#byAddress.clear();
+    this.#bySandbox.clear();
+    let newestMs = -1;
+    for (const name of readdirSync(this.#directory)) {
+      const address = parseIp(name);
+      if (address === undefined) continue;
+      const path = join(this.#directory, name);
+      this.#remember(readReservation(path, name));
+      const { mtimeMs } = statSync(path);
+      const index = Number(address.value - this.#ranges[0]!.value) - firstOffset;
+      if (mtimeMs <= newestMs || index < 0 || index >= this.#count) continue;
+      newestMs = mtimeMs;
+      this.#next = index + 1;
+    }
+  }
+
+  get(sandboxId: string): Reservation | undefined {
+    return this.#bySandbox.get(sandboxId);
+  }
+
+  list(): Iterable<Reservation> {
+    return this.#byAddress.values();
+  }
+
+  /** Idempotent: a sandbox that has an address keeps it. */
+  reserve(request: Pick<AttachRequest, "sandboxId" | "portMappings">): Reservation {
+    const existing = this.#bySandbox.get(request.sandboxId);
+    if (existing !== undefined) return existing;
+    const index = this.#nextFree();
+    const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
+    const reservation = { sandboxId: request.sandboxId, addresses, portMappings: request.portMappings };
+    writeFileSync(this.#path(reservation), JSON.stringify({ version: formats.addressRecord.writes, ...reservation }), {
+      flag: "wx",
+    });
+    this.#next = index + 1;
+    this.#remember(reservation);
+    return reservation;
+  }
+
+  release(reservation: Reservation): void {
+    rmSync(this.#path(reservation), { force: true });
+    this.#byAddress.delete(reservation.addresses[0]!);
+    if (this.#bySandbox.get(reservation.sandboxId) === reservation) this.#bySandbox.delete(reservation.sandboxId);
+  }
+
+  /** Removes all reservations, also from disk. */
+  clear(): void {
+    for (const reservation of this.#byAddress.values()) unlinkSync(this.#path(reservation));
+    this.#byAddress.clear();
+    this.#bySandbox.clear();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  #remember(reservation: Reservation): void {
+    this.#byAddress.set(reservation.addresses[0]!, reservation);
+    if (reservation.sandboxId !== "") this.#bySandbox.set(reservation.sandboxId, reservation);
+  }
+
+  #nextFree(): number {
+    for (let step = 0; step < this.#count; step++) {
+      const index = (this.#next + step) % this.#count;
+      if (!this.#byAddress.has(addressAt(this.#ranges[0]!, firstOffset + index))) return index;
+    }
+    throw new Error(
+      `no free pod address in ${this.#ranges.map(formatCidr).join()}: all ${this.#byAddress.size} are in use; ` +
+        "delete pods or give the node a larger pod CIDR",
+    );
+  }
+
+  #path({ addresses }: Reservation): string {
+    return join(this.#directory, addresses[0]!);
+  }
+}
+
+function readReservation(path: string, address: string): Reservation {
+  const { version, sandboxId, portMappings, addresses = [address] } = parseFile(readFileSync(path, "utf8"));
+  refuseNewerFormat("addressRecord", path, version);
+  if (typeof sandboxId === "string" && Array.isArray(portMappings)) return { sandboxId, addresses, portMappings };
+  return { sandboxId: "", addresses: [address], portMappings: [] };
+}
+
+function parseFile(text: string): Partial<Reservation & { readonly version: number }> {
+  try {
+    return { ...(JSON.parse(text) as object) };
+  } catch {
+    // An empty file of a crash; see the header.
+    return {};
+  }
+}

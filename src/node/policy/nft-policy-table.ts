@@ -1,0 +1,97 @@
+/** The table of the policies in the kernel. */
+import { familyOf, type IpFamily } from "#lib/base/index.ts";
+import { isErrno, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import { PolicyRules } from "./nft-rules.ts";
+import type { RuleChange } from "./planner.ts";
+import type { PolicyTable } from "./policy-table.ts";
+
+export interface NftPolicyTableOptions {
+  readonly family: IpFamily;
+  /** Pods always reach the cluster's name server here. Absent: another machine answers. An address of the other family is ignored. */
+  readonly dnsAddress: string | undefined;
+}
+
+/** A replacement is created under the other name. */
+const tableNames = ["kubun-policies-a", "kubun-policies-b"] as const;
+
+export class NftPolicyTable implements PolicyTable {
+  readonly family: IpFamily;
+  readonly #dnsAddress: string | undefined;
+  #socket: NftSocket | undefined;
+  /** Of the table in force. */
+  #rules: PolicyRules;
+  #handle = 0n;
+  #generation = 0;
+
+  constructor({ family, dnsAddress }: NftPolicyTableOptions) {
+    this.family = family;
+    this.#dnsAddress = dnsAddress !== undefined && familyOf(dnsAddress) === family ? dnsAddress : undefined;
+    this.#rules = new PolicyRules(tableNames[0], family);
+  }
+
+  obstacle(): string | undefined {
+    const rules = new PolicyRules(`kubun-probe-policies-${process.pid}`, this.family);
+    try {
+      const batch = rules.create(undefined);
+      batch.addSet(rules.table, "ranges", { key: ["protocol", "port"], intervals: true });
+      this.#nft.commit(batch.deleteTable(rules.table));
+      return undefined;
+    } catch (error) {
+      if (isErrno(error, "EPERM", "EACCES")) return "it needs root (CAP_NET_ADMIN)";
+      return `this kernel lacks a part of nf_tables (${(error as Error).message})`;
+    }
+  }
+
+  /** The new table is in force before the old one goes. In between, a connection must pass both. */
+  replace(all: RuleChange): void {
+    const [old, other] = this.#tables();
+    if (old !== undefined && other !== undefined) this.#delete(other);
+    const rules = new PolicyRules(old === tableNames[0] ? tableNames[1] : tableNames[0], this.family);
+    this.#commit(rules.changeElements(all, rules.addChains(all, rules.create(this.#dnsAddress))));
+    this.#rules = rules;
+    this.#handle = this.#nft.table(rules.table)?.handle ?? 0n;
+    if (old !== undefined) this.#delete(old);
+  }
+
+  update(change: RuleChange): void {
+    this.#commit(this.#rules.addChains(change));
+    this.#commit(this.#rules.changeElements(change));
+    this.#commit(this.#rules.deleteChains(change));
+  }
+
+  isIntact(): boolean {
+    const generation = this.#nft.generation();
+    if (generation === this.#generation) return true;
+    if (this.#nft.table(this.#rules.table)?.handle !== this.#handle) return false;
+    this.#generation = generation;
+    return true;
+  }
+
+  destroy(): void {
+    for (const table of this.#tables()) this.#delete(table);
+  }
+
+  close(): void {
+    this.#socket?.[Symbol.dispose]();
+    this.#socket = undefined;
+  }
+
+  /** There are two when an earlier run ended in the middle of a replacement. */
+  #tables(): string[] {
+    return tableNames.filter((table) => this.#nft.table(table) !== undefined);
+  }
+
+  #delete(table: string): void {
+    this.#commit(new NftBatch(this.family).deleteTable(table));
+  }
+
+  #commit(batch: NftBatch): void {
+    if (batch.isEmpty) return;
+    this.#nft.commit(batch);
+    this.#generation = this.#nft.generation();
+  }
+
+  get #nft(): NftSocket {
+    return (this.#socket ??= new NftSocket(this.family));
+  }
+}

@@ -1,0 +1,123 @@
+/** The nf_tables dataplane: converts frontends to set elements and commits them over netlink. */
+import type { IpFamily, Logger } from "#lib/base/index.ts";
+import { forgetConnections, forgetUnanswered, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import type { Dataplane } from "../dataplane.ts";
+import { commitChange, emptyState, planChange, planReplacement } from "../rules/nft-diff.ts";
+import { addEndpointChain, beginTable, type Layout } from "../rules/nft-layout.ts";
+import type { Frontend } from "../plan.ts";
+import type { FrontendChange } from "../rule-table.ts";
+import { staleUdpFlows } from "../rules/udp-flows.ts";
+import { prepareHost, restoreHost } from "./host.ts";
+
+export interface NftDataplaneOptions extends Layout {
+  readonly log: Logger;
+}
+
+/** Names of the table. A replacement is created under the other name. */
+export const tableNames = (table: string): [string, string] => [`${table}-a`, `${table}-b`];
+
+export class NftDataplane implements Dataplane {
+  readonly name = "nftables";
+  readonly description =
+    "Services through nf_tables: cluster IPs, external IPs and node ports (also on 127.0.0.1), for pods and for this machine";
+  readonly family: IpFamily;
+  readonly #options: NftDataplaneOptions;
+  #socket: NftSocket | undefined;
+  /** Layout of the table in force, with its name. */
+  #layout: Layout;
+  #state = emptyState();
+  #generation = 0;
+  #tableHandle = 0n;
+
+  constructor(options: NftDataplaneOptions) {
+    this.family = options.family;
+    this.#options = options;
+    this.#layout = options;
+  }
+
+  /**
+   * Creates the new table beside the old one, and then deletes the old one. Replacing it in one transaction would lose
+   * packets that are on their way: a packet may pass the new table's hook before the commit and the old table's hook
+   * after it, and find rules in neither.
+   */
+  async replace(frontends: readonly Frontend[]): Promise<void> {
+    const [old, other] = this.#tables();
+    if (old !== undefined && other !== undefined) this.#commit(new NftBatch(this.family).deleteTable(other));
+    const [first, second] = tableNames(this.#options.table);
+    const layout = { ...this.#options, table: old === first ? second : first };
+    const batch = beginTable(layout);
+    const change = planReplacement(this.family, frontends);
+    for (const chain of change.newChains) addEndpointChain(batch, layout, chain);
+    for (const [set, elements] of change.add) batch.addElements(layout.table, set, elements);
+    prepareHost(layout);
+    this.#commit(batch);
+    this.#layout = layout;
+    this.#state = emptyState();
+    commitChange(this.#state, change);
+    this.#tableHandle = this.#nft.table(layout.table)?.handle ?? 0n;
+    if (old !== undefined) this.#commit(new NftBatch(this.family).deleteTable(old));
+    this.#forget(staleUdpFlows(frontends.map((after) => ({ before: undefined, after }))));
+  }
+
+  async update(changes: readonly FrontendChange[]): Promise<void> {
+    const change = planChange(this.family, this.#state, changes);
+    // Chains come first, in a transaction of their own: a packet during a commit sees new elements but no rules of
+    // chains that are new, and would leave untranslated.
+    const chains = new NftBatch(this.family);
+    for (const chain of change.newChains) addEndpointChain(chains, this.#layout, chain);
+    this.#commit(chains);
+    const batch = new NftBatch(this.family);
+    for (const [set, elements] of change.remove) batch.deleteElements(this.#layout.table, set, elements);
+    for (const [set, elements] of change.add) batch.addElements(this.#layout.table, set, elements);
+    this.#commit(batch);
+    commitChange(this.#state, change);
+    this.#forget(staleUdpFlows(changes));
+  }
+
+  async isIntact(): Promise<boolean> {
+    const generation = this.#nft.generation();
+    if (generation === this.#generation) return true;
+    // Another program has committed a change. The rules are intact if the table is still the same one.
+    if (this.#nft.table(this.#layout.table)?.handle !== this.#tableHandle) return false;
+    this.#generation = generation;
+    return true;
+  }
+
+  close(): void {
+    this.#socket?.[Symbol.dispose]();
+    this.#socket = undefined;
+  }
+
+  async destroy(): Promise<void> {
+    const tables = this.#tables();
+    const batch = new NftBatch(this.family);
+    for (const table of tables) batch.deleteTable(table);
+    this.#nft.commit(batch);
+    restoreHost(this.#options, tables.length > 0);
+  }
+
+  /** The existing tables. There are two when an earlier run ended in the middle of a replacement. */
+  #tables(): string[] {
+    return tableNames(this.#options.table).filter((table) => this.#nft.table(table) !== undefined);
+  }
+
+  get #nft(): NftSocket {
+    return (this.#socket ??= new NftSocket(this.family));
+  }
+
+  #commit(batch: NftBatch): void {
+    if (batch.isEmpty) return;
+    this.#nft.commit(batch);
+    this.#generation = this.#nft.generation();
+  }
+
+  forgetAttempts(endpoints: ReadonlySet<string>): void {
+    forgetUnanswered(this.family, endpoints);
+  }
+
+  #forget(isStale: ReturnType<typeof staleUdpFlows>): void {
+    if (isStale === undefined) return;
+    const flows = forgetConnections(this.family, isStale);
+    if (flows > 0) this.#options.log.debug("forgot stale UDP flows", { flows });
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Counters of packets to Services, in a table of their own. It sees packets before they are translated or refused, and
+ * decides nothing, so it works beside the rules of nf_tables and of iptables.
+ */
+import type { IpFamily } from "#lib/base/index.ts";
+import { nft, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import type { Counted, PacketCounters } from "../connection-meter.ts";
+import type { Frontend } from "../plan.ts";
+import { addLookups, serviceKey, setNames } from "../rules/nft-layout.ts";
+
+const table = "kubun-traffic";
+const map = setNames.services;
+/** After connection tracking, before the proxy's own chains. */
+const priority = -120;
+
+export class NftPacketCounters implements PacketCounters {
+  readonly #family: IpFamily;
+  /** The chain of a Service is named by its position. */
+  #services: readonly string[] = [];
+
+  constructor(family: IpFamily) {
+    this.#family = family;
+  }
+
+  replace(services: ReadonlyMap<string, readonly Frontend[]>): void {
+    const batch = new NftBatch(this.#family).addTable(table).deleteTable(table);
+    if (services.size > 0) this.#addRules(batch, [...services.values()]);
+    using socket = new NftSocket(this.#family);
+    socket.commit(batch);
+    this.#services = [...services.keys()];
+  }
+
+  read(): ReadonlyMap<string, Counted> {
+    if (this.#services.length === 0) return new Map();
+    using socket = new NftSocket(this.#family);
+    const chains = Map.groupBy(socket.counters(table), ({ chain }) => chain);
+    return new Map(
+      this.#services.flatMap((service, at) => {
+        const [all, first] = chains.get(`s${at}`) ?? [];
+        return all && first ? [[service, { packets: all.packets, connections: first.packets }] as const] : [];
+      }),
+    );
+  }
+
+  #addRules(batch: NftBatch, services: readonly (readonly Frontend[])[]): void {
+    const { first } = nft.registers;
+    batch.addTable(table).addSet(table, map, { key: ["address", "protocol", "port"], data: "verdict" });
+    // Two Services may claim one external address.
+    const chains = new Map<string, { readonly frontend: Frontend; readonly chain: string }>();
+    for (const [at, frontends] of services.entries()) {
+      const chain = `s${at}`;
+      batch.addChain(table, chain).addRule(table, chain, [nft.counter()]);
+      batch.addRule(table, chain, [...nft.connectionIs("state", nft.ctState.new, first), nft.counter()]);
+      for (const frontend of frontends) chains.set(frontend.key, { frontend, chain });
+    }
+    const elements = [...chains.values()].map(({ frontend, chain }) => ({
+      key: serviceKey(this.#family, frontend),
+      data: { type: "goto", chain } as const,
+    }));
+    batch.addElements(table, map, elements);
+    for (const hook of ["prerouting", "output"] as const) {
+      batch.addChain(table, hook, { type: "filter", hook, priority });
+      addLookups(batch, { table, family: this.#family }, hook, { set: map });
+    }
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Removes left-over Service rules that keep servers apart.
+ *
+ * Rules stay in the kernel while the agent restarts. Rules of an earlier version, or of a time when the nodes had other
+ * addresses, may redirect the traffic between servers. The proxy would replace them, but it starts only when the servers
+ * have reached each other.
+ */
+import { anyAddress, type Cidr, cidrHas, formatIpBytes } from "#lib/base/index.ts";
+import { isErrno, NftBatch, NftSocket } from "#lib/netlink/index.ts";
+import { serviceSets } from "../rules/nft-layout.ts";
+import { tableNames } from "./nftables.ts";
+
+const protocolTcp = 6;
+
+export interface ReleaseOptions {
+  /** TCP ports of the servers. */
+  readonly ports: readonly number[];
+  /** The rules are those of its IP family. */
+  readonly serviceCidr: Cidr;
+  /** Name of the nf_tables table. Only tests use another one than the default. */
+  readonly table?: string;
+}
+
+/** Deletes the rules for these ports of external addresses. Returns how many there were. Does nothing without rights. */
+export function releasePorts({ ports, serviceCidr, table = "kubun-services" }: ReleaseOptions): number {
+  try {
+    using nft = new NftSocket(serviceCidr.family);
+    const batch = new NftBatch(serviceCidr.family);
+    let count = 0;
+    for (const name of tableNames(table)) {
+      for (const set of serviceSets) {
+        const found = nft.elements(name, set).filter(({ key }) => isTaken(key, ports, serviceCidr));
+        if (found.length > 0) batch.deleteElements(name, set, found);
+        count += found.length;
+      }
+    }
+    if (count > 0) nft.commit(batch);
+    return count;
+  } catch (error) {
+    if (isErrno(error, "EPERM", "EACCES", "EPROTONOSUPPORT", "EAFNOSUPPORT", "EOPNOTSUPP")) return 0;
+    throw error;
+  }
+}
+
+/** Keys hold address, protocol and port, each padded to four bytes. */
+function isTaken(key: Uint8Array, ports: readonly number[], serviceCidr: Cidr): boolean {
+  const address = formatIpBytes(key.subarray(0, -8));
+  const isExternal = address !== anyAddress[serviceCidr.family] && !cidrHas(serviceCidr, address);
+  return isExternal && key.at(-8) === protocolTcp && ports.includes((key.at(-4)! << 8) | key.at(-3)!);
+}

@@ -1,0 +1,361 @@
+/**
+ * Services without privileges: this process listens on node ports and forwards bytes. Cluster IPs do not work then, and
+ * endpoints see this machine as their client.
+ *
+ * Open connections survive changes and the removal of their frontend. A frontend that stays keeps its listener.
+ */
+import type { Socket, SocketHandler, TCPSocketListener } from "bun";
+import { anyAddress, type Cancel, type IpFamily, type World } from "#lib/base/index.ts";
+import type { Dataplane } from "../dataplane.ts";
+import type { Frontend } from "../plan.ts";
+import type { FrontendChange } from "../rule-table.ts";
+import { EndpointChooser } from "../rules/sessions.ts";
+
+export interface UserspaceOptions {
+  readonly world: World;
+  readonly family: IpFamily;
+  /** Default: all addresses of the family. */
+  readonly hostname?: string;
+}
+
+/** How many endpoints to try for one connection before giving up on it. */
+const connectAttemptsMax = 3;
+/** A UDP flow ends when both sides have been silent for this long. */
+const udpIdleMs = 60_000;
+/** Per node port. Further clients' datagrams are dropped until a flow ends. */
+const udpFlowsMax = 4096;
+
+/** Bun's options for IPV6_V6ONLY, which its types lack: the dataplane of IPv4 has sockets of its own on the same ports. */
+const ownFamilyOnly = { IPv4: { tcp: {}, udp: {} }, IPv6: { tcp: { ipv6Only: true }, udp: { flags: 8 } } } as const;
+
+export class UserspaceDataplane implements Dataplane {
+  readonly name = "userspace";
+  readonly description =
+    "Services through this process: only node ports work, not cluster IPs, and endpoints see this machine as their client; run as root on a kernel with nf_tables for all of it";
+  readonly family: IpFamily;
+  readonly #options: UserspaceOptions;
+  readonly #ports = new Map<string, NodePort>();
+
+  constructor(options: UserspaceOptions) {
+    this.family = options.family;
+    this.#options = options;
+  }
+
+  async replace(frontends: readonly Frontend[]): Promise<void> {
+    const wanted = new Map(frontends.filter(isNodePort).map((frontend) => [frontend.key, frontend]));
+    for (const key of this.#ports.keys()) if (!wanted.has(key)) this.#close(key);
+    for (const frontend of wanted.values()) await this.#set(frontend);
+  }
+
+  async update(changes: readonly FrontendChange[]): Promise<void> {
+    for (const { before, after } of changes) {
+      if (after === undefined && before !== undefined) this.#close(before.key);
+      if (after !== undefined && isNodePort(after)) await this.#set(after);
+    }
+  }
+
+  async isIntact(): Promise<boolean> {
+    return true;
+  }
+
+  close(): void {
+    for (const key of this.#ports.keys()) this.#close(key);
+  }
+
+  async destroy(): Promise<void> {
+    this.close();
+  }
+
+  async #set(frontend: Frontend): Promise<void> {
+    const present = this.#ports.get(frontend.key);
+    if (present !== undefined) {
+      present.frontend = frontend;
+      return;
+    }
+    if (frontend.protocol === "SCTP") return;
+    try {
+      const port =
+        frontend.protocol === "TCP"
+          ? new TcpNodePort(frontend, this.#options)
+          : new UdpNodePort(frontend, this.#options);
+      await port.open();
+      this.#ports.set(frontend.key, port);
+    } catch (error) {
+      // Another program uses the port. The other Services must still work.
+      this.#options.world.log.warn("cannot listen on a node port", {
+        port: `${frontend.port}/${frontend.protocol}`,
+        service: frontend.servicePort,
+        error,
+      });
+    }
+  }
+
+  #close(key: string): void {
+    this.#ports.get(key)?.close();
+    this.#ports.delete(key);
+  }
+}
+
+/** Frontends without an address are node ports. */
+const isNodePort = (frontend: Frontend): boolean => frontend.address === "";
+
+interface NodePort {
+  frontend: Frontend;
+  open(): Promise<void>;
+  /** Stops listening. Open connections go on. */
+  close(): void;
+}
+
+/** One side of a forwarded connection. */
+interface Side {
+  peer: Socket<Side> | undefined;
+  /** Bytes that the kernel did not take yet. The peer is paused while there are any. */
+  pending: Uint8Array[];
+  /** The peer has sent everything: end once `pending` is empty. */
+  ending: boolean;
+}
+
+class TcpNodePort implements NodePort {
+  frontend: Frontend;
+  readonly #options: UserspaceOptions;
+  readonly #chooser = new EndpointChooser();
+  #listener: TCPSocketListener<Side> | undefined;
+
+  constructor(frontend: Frontend, options: UserspaceOptions) {
+    this.frontend = frontend;
+    this.#options = options;
+  }
+
+  async open(): Promise<void> {
+    this.#listener = Bun.listen<Side>({
+      hostname: this.#options.hostname ?? anyAddress[this.#options.family],
+      port: this.frontend.port,
+      allowHalfOpen: true,
+      ...ownFamilyOnly[this.#options.family].tcp,
+      socket: {
+        ...passOn,
+        open: (socket) => {
+          socket.data = newSide();
+          socket.pause();
+          void this.#connect(socket);
+        },
+      },
+    });
+  }
+
+  close(): void {
+    this.#listener?.stop();
+  }
+
+  async #connect(client: Socket<Side>): Promise<void> {
+    for (let attempt = 0; attempt < connectAttemptsMax; attempt++) {
+      const { clock, random } = this.#options.world;
+      const backend = this.#chooser.choose({
+        target: this.frontend.target,
+        affinitySeconds: this.frontend.affinitySeconds,
+        client: client.remoteAddress,
+        nowMs: clock.monotonicMs(),
+        chance: random.float(),
+      });
+      if (backend === undefined) break;
+      try {
+        const data = newSide(client);
+        const { address: hostname, port } = backend;
+        const server = await Bun.connect<Side>({ hostname, port, allowHalfOpen: true, data, socket: passOn });
+        if (client.readyState <= 0) {
+          server.terminate();
+          return;
+        }
+        client.data.peer = server;
+        client.resume();
+        return;
+      } catch (error) {
+        this.#options.world.log.debug("endpoint refused a connection", { backend: backend.address, error });
+      }
+    }
+    // A reset instead of an orderly end, which would look like an empty answer.
+    client.terminate();
+  }
+}
+
+function newSide(peer?: Socket<Side>): Side {
+  return { peer, pending: [], ending: false };
+}
+
+/** Handles both sides alike: forwards bytes to the peer, at the speed of the slower side. */
+const passOn: SocketHandler<Side> = {
+  data(socket, bytes) {
+    const { peer } = socket.data;
+    if (peer === undefined) return;
+    send(peer, bytes);
+    if (peer.data.pending.length > 0) socket.pause();
+  },
+  drain(socket) {
+    const { pending, peer } = socket.data;
+    while (pending.length > 0) {
+      const [first] = pending;
+      if (first === undefined) break;
+      const written = socket.write(first);
+      if (written < first.length) {
+        pending[0] = first.subarray(Math.max(written, 0));
+        return;
+      }
+      pending.shift();
+    }
+    if (socket.data.ending) socket.shutdown();
+    peer?.resume();
+  },
+  end(socket) {
+    const { peer } = socket.data;
+    if (peer === undefined) return;
+    peer.data.ending = true;
+    if (peer.data.pending.length === 0) peer.shutdown();
+  },
+  close(socket, error) {
+    const { peer } = socket.data;
+    socket.data.peer = undefined;
+    if (peer === undefined) return;
+    peer.data.peer = undefined;
+    if (error !== undefined) {
+      peer.terminate();
+      return;
+    }
+    peer.data.ending = true;
+    if (peer.data.pending.length === 0) peer.end();
+  },
+  error(socket) {
+    socket.data.peer?.terminate();
+  },
+};
+
+function send(socket: Socket<Side>, bytes: Uint8Array): void {
+  if (socket.data.pending.length > 0) {
+    socket.data.pending.push(bytes.slice());
+    return;
+  }
+  const written = socket.write(bytes);
+  // Bun reuses the memory of `bytes`, so bytes that must wait are copied.
+  if (written < bytes.length) socket.data.pending.push(bytes.slice(Math.max(written, 0)));
+}
+
+interface UdpFlow {
+  readonly socket: Bun.udp.ConnectedSocket<"uint8array">;
+  readonly backend: string;
+  lastMs: number;
+}
+
+class UdpNodePort implements NodePort {
+  frontend: Frontend;
+  readonly #options: UserspaceOptions;
+  readonly #chooser = new EndpointChooser();
+  readonly #flows = new Map<string, UdpFlow | "opening">();
+  #socket: Bun.udp.Socket<"uint8array"> | undefined;
+  #cancelSweep: Cancel | undefined;
+
+  constructor(frontend: Frontend, options: UserspaceOptions) {
+    this.frontend = frontend;
+    this.#options = options;
+  }
+
+  async open(): Promise<void> {
+    this.#socket = await Bun.udpSocket({
+      hostname: this.#options.hostname ?? anyAddress[this.#options.family],
+      port: this.frontend.port,
+      ...ownFamilyOnly[this.#options.family].udp,
+      binaryType: "uint8array",
+      socket: {
+        data: (_socket, bytes, port, address) => this.#receive(bytes, address, port),
+        // The client has already disconnected.
+        error: () => undefined,
+      },
+    });
+    this.#sweepLater();
+  }
+
+  close(): void {
+    this.#cancelSweep?.();
+    this.#socket?.close();
+    this.#socket = undefined;
+    for (const flow of this.#flows.values()) if (flow !== "opening") flow.socket.close();
+    this.#flows.clear();
+  }
+
+  #receive(bytes: Uint8Array, address: string, port: number): void {
+    const client = `${address}:${port}`;
+    const flow = this.#flows.get(client);
+    if (flow === "opening") return;
+    if (flow !== undefined && this.#leadsTo(flow.backend)) {
+      flow.lastMs = this.#options.world.clock.monotonicMs();
+      sendDatagram(flow.socket, bytes);
+      return;
+    }
+    if (flow !== undefined) {
+      flow.socket.close();
+      this.#flows.delete(client);
+    }
+    if (this.#flows.size < udpFlowsMax) void this.#openFlow(bytes.slice(), address, port);
+  }
+
+  async #openFlow(first: Uint8Array, address: string, port: number): Promise<void> {
+    const { clock, random, log } = this.#options.world;
+    const { target, affinitySeconds } = this.frontend;
+    const nowMs = clock.monotonicMs();
+    const backend = this.#chooser.choose({ target, affinitySeconds, client: address, nowMs, chance: random.float() });
+    if (backend === undefined) return;
+    const client = `${address}:${port}`;
+    this.#flows.set(client, "opening");
+    try {
+      const socket = await Bun.udpSocket({
+        hostname: anyAddress[this.#options.family],
+        connect: { hostname: backend.address, port: backend.port },
+        binaryType: "uint8array",
+        socket: {
+          data: (_socket, answer) => {
+            flow.lastMs = clock.monotonicMs();
+            this.#socket?.send(answer, port, address);
+          },
+          error: () => undefined,
+        },
+      });
+      const flow: UdpFlow = { socket, backend: `${backend.address}:${backend.port}`, lastMs: nowMs };
+      if (this.#socket === undefined) {
+        socket.close();
+        return;
+      }
+      this.#flows.set(client, flow);
+      sendDatagram(socket, first);
+    } catch (error) {
+      this.#flows.delete(client);
+      log.debug("cannot reach a UDP endpoint", { backend: backend.address, error });
+    }
+  }
+
+  #leadsTo(backend: string): boolean {
+    const { target } = this.frontend;
+    return (
+      target.type === "endpoints" && target.endpoints.some(({ address, port }) => `${address}:${port}` === backend)
+    );
+  }
+
+  #sweepLater(): void {
+    const { clock } = this.#options.world;
+    this.#cancelSweep = clock.after(udpIdleMs / 2, () => {
+      const oldestMs = clock.monotonicMs() - udpIdleMs;
+      for (const [client, flow] of this.#flows) {
+        if (flow === "opening" || flow.lastMs > oldestMs) continue;
+        flow.socket.close();
+        this.#flows.delete(client);
+      }
+      this.#sweepLater();
+    });
+  }
+}
+
+/** Datagrams may get lost. A connected socket reports the failure of an earlier datagram. */
+function sendDatagram(socket: Bun.udp.ConnectedSocket<"uint8array">, bytes: Uint8Array): void {
+  try {
+    socket.send(bytes);
+  } catch {
+    // No program listens at the endpoint. The client gets no answer, as without a proxy.
+  }
+}

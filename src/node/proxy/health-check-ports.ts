@@ -1,0 +1,61 @@
+/** Listens on the health check ports of Services. */
+import type { Logger } from "#lib/base/index.ts";
+import { answerTo, type HealthCheck, type HealthCheckServer } from "./health-check.ts";
+
+interface Listening {
+  check: HealthCheck;
+  readonly server: Bun.Server<undefined>;
+}
+
+export class HealthCheckPorts implements HealthCheckServer {
+  readonly #log: Logger;
+  /** By key of the Service. */
+  readonly #listening = new Map<string, Listening>();
+  #isProxyHealthy = true;
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  set(service: string, check: HealthCheck | undefined): void {
+    const present = this.#listening.get(service);
+    if (present && check && present.check.port === check.port) {
+      present.check = check;
+      return;
+    }
+    this.#close(service);
+    if (check !== undefined) this.#listen(service, check);
+  }
+
+  setProxyHealthy(isHealthy: boolean): void {
+    this.#isProxyHealthy = isHealthy;
+  }
+
+  close(): void {
+    for (const service of [...this.#listening.keys()]) this.#close(service);
+  }
+
+  #listen(service: string, check: HealthCheck): void {
+    try {
+      const server = Bun.serve({
+        port: check.port,
+        idleTimeout: 10,
+        fetch: () => {
+          const current = this.#listening.get(service);
+          if (current === undefined) return new Response(null, { status: 404 });
+          const { body, ...rest } = answerTo(current.check, this.#isProxyHealthy);
+          return new Response(body, rest);
+        },
+      });
+      this.#listening.set(service, { check, server });
+    } catch (error) {
+      // Another program uses the port. The other Services must still work.
+      this.#log.warn("cannot listen on a health check port", { port: check.port, service, error });
+    }
+  }
+
+  #close(service: string): void {
+    void this.#listening.get(service)?.server.stop(true);
+    this.#listening.delete(service);
+  }
+}

@@ -1,0 +1,512 @@
+/** Pods on a runtime that speaks CRI, such as containerd. It must run on this machine. */
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { type Cancel, KeyedLock, repeat, sleep, within, type World } from "#lib/base/index.ts";
+import { kill } from "#lib/linux/io.ts";
+import { parseSignal } from "#lib/linux/index.ts";
+import type { PodNetwork } from "#node/network/index.ts";
+import { readNodeStats } from "../node-stats.ts";
+import { type CgroupLayout, detectCgroups, updatePodCgroup } from "../embedded/cgroup.ts";
+import { readJson, writeJson } from "../embedded/files.ts";
+import { logFilesOf, measureLog, shiftLogFiles } from "../logs/log-files.ts";
+import { readCriLog } from "../logs/read-cri-log.ts";
+import { dialIn } from "../streams/dial.ts";
+import {
+  type ByteStream,
+  type CgroupResources,
+  type ContainerConfig,
+  type ContainerDiskSpace,
+  type ContainerStatus,
+  type ExecOptions,
+  type ImageService,
+  type LogOptions,
+  type LogRecord,
+  type NodeStats,
+  type ProcessSession,
+  type Runtime,
+  RuntimeError,
+  type RuntimeVersion,
+  type SandboxConfig,
+  type SandboxStatus,
+} from "../types.ts";
+import { ProcessUsage } from "../usage/process-usage.ts";
+import type { SandboxUsage } from "../usage/types.ts";
+import { cri } from "./api.ts";
+import { type CniDirectories, conditionOf, type Daemon, daemonOf } from "./daemon.ts";
+import { type ContainerRecord, normalizeLogTime, type SandboxRecord } from "./records.ts";
+import { containerRequest, type RequestContext, resourcesOf, sandboxRequest } from "./requests.ts";
+import type { AddRequest } from "./cni-plugin.ts";
+import { removeCni, serveCni } from "./cni.ts";
+import { CriConnection, defaultTimeoutMs, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
+import { createCriImages, findImage } from "./images.ts";
+import { pinMounts, unpinMounts } from "./pinned-mounts.ts";
+import { createPodCgroup, removePodCgroup } from "./pod-cgroups.ts";
+import { CriState } from "./state.ts";
+import { bufferedSession, openSession } from "./streams.ts";
+
+export interface CriRuntimeOptions {
+  readonly world: World;
+  /** For sockets and mounts. Its path also tells this node's pods from others of the same runtime. */
+  readonly directory: string;
+  readonly socketPath: string;
+  readonly network: PodNetwork;
+  /** How to run this program again; the CNI plugin does. */
+  readonly agentCommand: readonly string[];
+  /** A container's log is rotated when it has this size. */
+  readonly logSizeMax: number;
+  readonly logFilesMax: number;
+  /** How often logs are measured and the pod network is repaired. Default: 10 s, as upstream. */
+  readonly upkeepPeriodMs?: number;
+  /** See CriStateOptions. */
+  readonly listPeriodMs?: number;
+}
+
+/** What `agent reset` needs to know. */
+interface Installation {
+  readonly socketPath: string;
+  readonly cni: CniDirectories;
+}
+
+/** At a boot, the runtime may start later than the agent. */
+const startWaitMs = 15_000;
+
+export function createCriRuntime(options: CriRuntimeOptions): Runtime {
+  return new CriRuntime(options);
+}
+
+class CriRuntime implements Runtime {
+  /** From the start on the runtime's own: tools expect ids such as `containerd://…` in the status of pods. */
+  name = "cri";
+  readonly images: ImageService;
+  readonly #options: CriRuntimeOptions;
+  readonly #connection: CriConnection;
+  readonly #state: CriState;
+  readonly #usage: ProcessUsage;
+  readonly #cgroups: CgroupLayout | undefined = detectCgroups();
+  readonly #locks = new KeyedLock();
+  /** By sandbox. */
+  readonly #ips = new Map<string, readonly string[]>();
+  /** Sandboxes that are being created, by the uid of the pod. The id is known when the CNI plugin has asked. */
+  readonly #creating = new Map<string, { readonly config: SandboxConfig; id?: string }>();
+  #daemon!: Daemon;
+  #imageDirectory = "";
+  #started: Promise<void> | undefined;
+  #stopCni: (() => Promise<void>) | undefined;
+  #stopUpkeep: Cancel | undefined;
+
+  constructor(options: CriRuntimeOptions) {
+    this.#options = options;
+    const { world, network } = options;
+    this.#connection = new CriConnection(world.clock, options.socketPath);
+    this.#state = new CriState({
+      world,
+      connection: this.#connection,
+      owner: ownerOf(options.directory),
+      listPeriodMs: options.listPeriodMs,
+      onReady: async (sandbox) => (this.#ips.has(sandbox.status.id) ? undefined : this.#connect(sandbox)),
+      onGone: (id) => this.#disconnect(id),
+    });
+    this.images = createCriImages(this.#connection);
+    this.#usage = new ProcessUsage(world.clock, network);
+  }
+
+  start(): Promise<void> {
+    return (this.#started ??= this.#start());
+  }
+
+  async #start(): Promise<void> {
+    const { world, directory, socketPath, network, agentCommand, upkeepPeriodMs = 10_000 } = this.#options;
+    this.#daemon = await this.#untilReady("RuntimeReady");
+    this.name = this.#daemon.version.runtimeName;
+    const { imageFilesystems } = await this.#connection.call(cri.imageFsInfo, {});
+    this.#imageDirectory = imageFilesystems[0]?.fsId?.mountpoint ?? "";
+    mkdirSync(join(directory, "mounts"), { recursive: true, mode: 0o700 });
+    const { cni } = this.#daemon;
+    writeJson(installationPath(directory), { socketPath, cni } satisfies Installation);
+    await network.start();
+    const add = (request: AddRequest) => this.#add(request);
+    this.#stopCni = serveCni({ directories: cni, agentCommand, socketPath: join(directory, "cni.sock"), add });
+    await this.#untilReady("NetworkReady");
+    await this.#state.start();
+    await network.retain(new Set(this.#ips.keys()));
+    await unpinAll(directory, (name) => !this.#state.sandboxes.has(name.split("_")[0]!));
+    this.#stopUpkeep = repeat(world.clock, upkeepPeriodMs, () =>
+      this.#upkeep().catch((error: unknown) => world.log.warn("cannot look after logs and pod network", { error })),
+    );
+  }
+
+  async #untilReady(type: "RuntimeReady" | "NetworkReady"): Promise<Daemon> {
+    const { world, socketPath } = this.#options;
+    const endMs = world.clock.monotonicMs() + startWaitMs;
+    for (;;) {
+      try {
+        const status = await this.#connection.call(cri.status, { verbose: true });
+        const condition = conditionOf(status, type);
+        if (!condition.status) throw new Error(condition.message);
+        const config = await this.#connection.call(cri.runtimeConfig, {}).catch(() => undefined);
+        const version = await this.#connection.call(cri.version, {});
+        return daemonOf({ ...version, status, cgroupDriver: config?.linux?.cgroupDriver });
+      } catch (error) {
+        if (hasCode(error, "Unimplemented")) {
+          const advice = 'In containerd\'s config.toml, remove "cri" from disabled_plugins';
+          throw new RuntimeError("Unsupported", `the server at ${socketPath} does not speak CRI v1. ${advice}`, error);
+        }
+        if (world.clock.monotonicMs() < endMs) await sleep(world.clock, 100);
+        else {
+          const advice = "Start the runtime, or name its socket with --container-runtime-endpoint";
+          throw new RuntimeError("Unsupported", `${(error as Error).message}. ${advice}`, error);
+        }
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#stopUpkeep?.();
+    this.#state.close();
+    this.#usage.close();
+    await Promise.all([this.#stopCni?.(), this.#connection.close()]);
+  }
+
+  async version(): Promise<RuntimeVersion> {
+    return this.#daemon.version;
+  }
+
+  problem(): string | undefined {
+    return this.#state.problem;
+  }
+
+  onChange(listener: (sandboxId: string) => void): () => void {
+    return this.#state.onChange(listener);
+  }
+
+  async listSandboxes(): Promise<readonly SandboxStatus[]> {
+    return [...this.#state.sandboxes].map(([id, { status }]) => ({ ...status, ips: this.#ips.get(id) ?? [] }));
+  }
+
+  async listContainers(): Promise<readonly ContainerStatus[]> {
+    return [...this.#state.containers.values()].map(({ status }) => status);
+  }
+
+  async runSandbox(config: SandboxConfig): Promise<string> {
+    if (config.isFenced) throw unsupported("cannot fence pods");
+    if (!config.hostUsers) throw unsupported("has no user namespaces for single pods");
+    const { podUid, attempt } = config;
+    return this.#locks.run(podUid, async () => {
+      const sandboxes = [...this.#state.sandboxes.values()].map(({ status }) => status);
+      const existing = sandboxes.find((each) => each.podUid === podUid && each.attempt === attempt);
+      if (existing) return existing.id;
+      const creating: { readonly config: SandboxConfig; id?: string } = { config };
+      this.#creating.set(podUid, creating);
+      try {
+        mkdirSync(config.logDirectory, { recursive: true });
+        if (this.#podCgroups) createPodCgroup(this.#podCgroups, config);
+        const request = { config: sandboxRequest(config, this.#context), runtimeHandler: config.runtimeHandler ?? "" };
+        return (await this.#changing(this.#connection.call(cri.runSandbox, request))).id;
+      } catch (error) {
+        if (creating.id !== undefined) await this.#disconnect(creating.id);
+        this.#removeCgroupIfUnused(config);
+        return rethrowAs("CreateFailed")(error);
+      } finally {
+        this.#creating.delete(podUid);
+      }
+    });
+  }
+
+  /** CNI's `ADD`. */
+  async #add({ sandboxId, netnsPath, podUid }: AddRequest): Promise<readonly string[]> {
+    const creating = this.#creating.get(podUid);
+    if (creating === undefined) throw new Error(`kubun has not asked for a sandbox of pod ${JSON.stringify(podUid)}`);
+    creating.id = sandboxId;
+    return this.#attach(sandboxId, netnsPath, creating.config);
+  }
+
+  /** For a sandbox that runs. It keeps its addresses if it has some. */
+  async #connect({ status, config, pid }: SandboxRecord): Promise<void> {
+    if (!config.hostNetwork) await this.#attach(status.id, `/proc/${pid}/ns/net`, config);
+  }
+
+  async #attach(sandboxId: string, netnsPath: string, { portMappings }: SandboxConfig): Promise<readonly string[]> {
+    const { ips } = await this.#options.network.attach({ sandboxId, netnsPath, portMappings });
+    this.#ips.set(sandboxId, ips);
+    return ips;
+  }
+
+  async #disconnect(sandboxId: string): Promise<void> {
+    if (this.#ips.delete(sandboxId)) await this.#options.network.detach(sandboxId);
+  }
+
+  async stopSandbox(id: string): Promise<void> {
+    if (!this.#state.sandboxes.has(id)) return;
+    for (const { status } of this.#state.containers.values())
+      if (status.sandboxId === id) this.#state.expectExit(status.id);
+    await this.#changing(this.#connection.call(cri.stopSandbox, { id }).catch(ignoreNotFound));
+    await this.#disconnect(id);
+  }
+
+  async removeSandbox(id: string): Promise<void> {
+    const sandbox = this.#state.sandboxes.get(id);
+    if (sandbox === undefined) return;
+    await this.stopSandbox(id);
+    const containers = [...this.#state.containers.values()].filter(({ status }) => status.sandboxId === id);
+    await Promise.all(containers.map(({ status }) => this.removeContainer(status.id)));
+    await unpinAll(this.#options.directory, (name) => name.startsWith(id));
+    await this.#changing(this.#connection.call(cri.removeSandbox, { id }).catch(ignoreNotFound));
+    this.#removeCgroupIfUnused(sandbox.config);
+  }
+
+  #removeCgroupIfUnused(config: SandboxConfig): void {
+    const isUsed = [...this.#state.sandboxes.values()].some((each) => each.config.cgroupParent === config.cgroupParent);
+    if (this.#podCgroups && !isUsed) removePodCgroup(this.#podCgroups, config);
+  }
+
+  async updateSandboxResources(id: string, resources: CgroupResources): Promise<void> {
+    const { config } = this.#state.sandbox(id);
+    if (this.#podCgroups) updatePodCgroup(this.#podCgroups, config.cgroupParent, resources);
+  }
+
+  fenceClockMs(): number {
+    return 0;
+  }
+
+  async extendFence(): Promise<void> {
+    throw unsupported("cannot fence pods");
+  }
+
+  async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
+    const sandbox = this.#state.sandbox(sandboxId).config;
+    if (config.hooks?.length) throw unsupported("runs no hooks for devices");
+    if (config.imageMounts?.length && !this.#daemon.version.imageMounts) throw unsupported("has no image volumes");
+    const { name, attempt } = config;
+    const existing = (await this.listContainers()).find(
+      (each) => each.sandboxId === sandboxId && each.name === name && each.attempt === attempt,
+    );
+    if (existing) return existing.id;
+    const image = await findImage(this.#connection, config.image);
+    if (image === undefined) throw new RuntimeError("ImageNotFound", `image ${config.image} is not on this node`);
+    mkdirSync(dirname(join(sandbox.logDirectory, config.logPath)), { recursive: true });
+    const mounts = await pinMounts(this.#mountsOf({ sandboxId, name, attempt }), config.mounts);
+    // A container for debugging can be the first privileged one.
+    const hasPrivilegedContainer = sandbox.hasPrivilegedContainer === true || config.security.privileged;
+    const created = this.#connection.call(cri.createContainer, {
+      sandboxId,
+      config: containerRequest({ ...config, mounts }, { ...this.#context, sandbox, image }),
+      sandboxConfig: sandboxRequest({ ...sandbox, hasPrivilegedContainer }, this.#context),
+    });
+    return (await this.#changing(created).catch(rethrowAs("CreateFailed"))).id;
+  }
+
+  async startContainer(id: string): Promise<void> {
+    if (this.#state.container(id).status.state === "running") return;
+    await this.#changing(this.#connection.call(cri.startContainer, { id })).catch(rethrowAs("StartFailed"));
+  }
+
+  async updateContainerResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#running(id);
+    const request = { id, linux: resourcesOf(resources, -1) };
+    await this.#connection.call(cri.updateContainer, request).catch(rethrowAs("UpdateFailed"));
+  }
+
+  async stopContainer(id: string, graceSeconds: number): Promise<void> {
+    const container = this.#state.containers.get(id);
+    if (container === undefined || container.status.state === "exited") return;
+    this.#state.expectExit(id);
+    const hasWaited = graceSeconds > 0 && (await this.#sendOwnStopSignal(container, graceSeconds));
+    const timeout = hasWaited ? 0 : Math.max(0, Math.ceil(graceSeconds));
+    const options = { timeoutMs: Math.min(timeout * 1000 + defaultTimeoutMs, timerMsMax) };
+    await this.#changing(this.#connection.call(cri.stopContainer, { id, timeout }, options).catch(ignoreNotFound));
+  }
+
+  /** containerd up to 2.1 knows only the stop signal of the image. Resolves with true after the exit or the grace period. */
+  async #sendOwnStopSignal({ status, ignoredStopSignal }: ContainerRecord, graceSeconds: number): Promise<boolean> {
+    // With another handler, the process may be that of a virtual machine.
+    const handler = this.#state.sandboxes.get(status.sandboxId)?.config.runtimeHandler;
+    if (ignoredStopSignal === undefined || handler) return false;
+    // The id of a process that has ended may be that of another one.
+    await this.#state.refresh();
+    const { pid = 0 } = this.#state.containers.get(status.id) ?? {};
+    if (pid === 0) return false;
+    kill(pid, parseSignal(ignoredStopSignal) ?? sigterm);
+    const late = { result: this.#untilEnded(status.id), late: undefined };
+    await within(this.#options.world.clock, Math.min(graceSeconds * 1000, timerMsMax), late);
+    return true;
+  }
+
+  async removeContainer(id: string): Promise<void> {
+    const container = this.#state.containers.get(id);
+    if (container === undefined) return;
+    await this.stopContainer(id, 0);
+    for (const path of logFilesOf(container.logPath)) rmSync(path, { force: true });
+    await this.#changing(this.#connection.call(cri.removeContainer, { id }).catch(ignoreNotFound));
+    await unpinMounts(this.#mountsOf(container.status));
+  }
+
+  async exec(id: string, { command: cmd, tty, stdin, timeoutMs }: ExecOptions): Promise<ProcessSession> {
+    this.#running(id);
+    if (timeoutMs !== undefined && timeoutMs < timerMsMax / 2) {
+      // The caller's own time limit comes first, so that it reports a timeout and not an error.
+      const request = { id, cmd, timeout: Math.ceil(timeoutMs / 1000) + 1 };
+      const options = { timeoutMs: timeoutMs + defaultTimeoutMs };
+      return bufferedSession(() =>
+        this.#connection.call(cri.execSync, request, options).catch(rethrowAs("StartFailed")),
+      );
+    }
+    const request = { id, cmd, tty, stdin, stdout: true, stderr: !tty };
+    const { url } = await this.#connection.call(cri.exec, request).catch(rethrowAs("StartFailed"));
+    return openSession(url, request);
+  }
+
+  async attach(
+    id: string,
+    { stdin, tty }: { readonly stdin: boolean; readonly tty: boolean },
+  ): Promise<ProcessSession> {
+    this.#running(id);
+    const request = { id, tty, stdin, stdout: true, stderr: !tty };
+    const { url } = await this.#connection.call(cri.attach, request).catch(rethrowAs("NotRunning"));
+    const session = await openSession(url, request);
+    // The stream ends without the exit code. It can also end earlier: when its input has ended.
+    const exited = session.exited.then(async () => {
+      const ended = { result: this.#untilEnded(id), late: undefined };
+      await within(this.#options.world.clock, exitReportMsMax, ended);
+      return this.#state.containers.get(id)?.status.exitCode ?? 0;
+    });
+    exited.catch(() => undefined);
+    return { ...session, exited };
+  }
+
+  async dial(sandboxId: string, port: number): Promise<ByteStream> {
+    const { pid } = this.#state.sandbox(sandboxId);
+    if (pid === 0) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
+    return dialIn(`/proc/${pid}/ns/net`, port);
+  }
+
+  async *readLog(id: string, options: LogOptions): AsyncIterable<LogRecord> {
+    const records = readCriLog({
+      ...options,
+      path: this.#state.container(id).logPath,
+      isEnded: () => this.#hasEnded(id),
+      onChange: (listener) => this.onChange(listener),
+    });
+    for await (const record of records) yield { ...record, time: normalizeLogTime(record.time) };
+  }
+
+  async usage(): Promise<readonly SandboxUsage[]> {
+    const ready = [...this.#state.sandboxes.values()].filter(({ status }) => status.state === "ready");
+    const running = [...this.#state.containers.values()].filter(({ status }) => status.state === "running");
+    return this.#usage.read(
+      ready.map(({ status }) => status.id),
+      running.map(({ status, pid }) => ({ ...status, pid })),
+    );
+  }
+
+  async nodeStats(directory: string): Promise<NodeStats> {
+    const imageFs = existsSync(this.#imageDirectory) ? this.#imageDirectory : directory;
+    return readNodeStats({ nodeFs: directory, imageFs });
+  }
+
+  /** The runtime measures the layer by itself, containerd every ten seconds. */
+  async containerDiskUsage(id: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace> {
+    const { logPath } = this.#state.container(id);
+    const used = (await this.#connection.call(cri.containerStats, { id }).catch(() => undefined))?.stats?.layer;
+    const layer = { bytes: used?.usedBytes?.value ?? 0, inodes: used?.inodesUsed?.value ?? 0 };
+    return { layer, logs: await measureLog(logFilesOf(logPath), options) };
+  }
+
+  /** Firewalls and administrators remove devices and rules. CRI leaves the rotation of logs to the kubelet. */
+  async #upkeep(): Promise<void> {
+    const { network, logSizeMax, logFilesMax } = this.#options;
+    for (const id of await network.check()) {
+      const sandbox = this.#state.sandboxes.get(id);
+      if (sandbox?.status.state === "ready") await this.#connect(sandbox);
+    }
+    for (const [id, { status, logPath }] of this.#state.containers) {
+      const size = statSync(logPath, { throwIfNoEntry: false })?.size;
+      if (status.state !== "running" || (size !== undefined && size < logSizeMax)) continue;
+      // Without a file, the last rotation was interrupted.
+      if (size !== undefined) shiftLogFiles(logPath, logFilesMax);
+      await this.#connection.call(cri.reopenLog, { id }).catch(() => undefined);
+    }
+  }
+
+  /** After a call, successful or not, the lists show what it has done. */
+  async #changing<T>(call: Promise<T>): Promise<T> {
+    const result = await call.catch(async (error: unknown) => {
+      await this.#state.refresh().catch(() => undefined);
+      throw error;
+    });
+    await this.#state.refresh();
+    return result;
+  }
+
+  #running(id: string): void {
+    if (this.#state.container(id).status.state === "running") return;
+    throw new RuntimeError("NotRunning", `container ${id} is not running`);
+  }
+
+  #hasEnded(id: string): boolean {
+    return (this.#state.containers.get(id)?.status.state ?? "exited") === "exited";
+  }
+
+  async #untilEnded(id: string): Promise<void> {
+    const { promise, resolve: end } = Promise.withResolvers<void>();
+    const unsubscribe = this.onChange(() => this.#hasEnded(id) && end());
+    if (!this.#hasEnded(id)) await promise;
+    unsubscribe();
+  }
+
+  #mountsOf({ sandboxId, name, attempt }: Pick<ContainerStatus, "sandboxId" | "name" | "attempt">): string {
+    return join(this.#options.directory, "mounts", `${sandboxId}_${name}_${attempt}`);
+  }
+
+  get #podCgroups(): CgroupLayout | undefined {
+    return this.#daemon.version.podCgroups ? this.#cgroups : undefined;
+  }
+
+  get #context(): RequestContext {
+    const { cgroupDriver } = this.#daemon;
+    return { owner: ownerOf(this.#options.directory), cgroupDriver, cgroupVersion: this.#cgroups?.version ?? 2 };
+  }
+}
+
+/** Removes the pods that the runtime has of the node with this directory, and the CNI plugin. */
+export async function destroyCriRuntime(world: World, directory: string): Promise<void> {
+  const installation = readJson<Installation>(installationPath(directory));
+  if (installation === undefined) return;
+  const connection = new CriConnection(world.clock, installation.socketPath);
+  const nothing = async () => undefined;
+  const state = new CriState({ world, connection, owner: ownerOf(directory), onReady: nothing, onGone: nothing });
+  const cgroups = detectCgroups();
+  try {
+    await state.refresh();
+    for (const [id, { config }] of state.sandboxes) {
+      await connection.call(cri.stopSandbox, { id });
+      await connection.call(cri.removeSandbox, { id });
+      if (cgroups) removePodCgroup(cgroups, config);
+    }
+  } catch (error) {
+    const advice = `Its containers may still run, so start it first. If it is gone for good, delete ${installationPath(directory)}`;
+    throw new RuntimeError("Unsupported", `${(error as Error).message}. ${advice}`, error);
+  } finally {
+    await connection.close();
+    await unpinAll(directory, () => true);
+  }
+  removeCni(installation.cni);
+  rmSync(installationPath(directory));
+}
+
+async function unpinAll(directory: string, isWanted: (name: string) => boolean): Promise<void> {
+  const mounts = join(directory, "mounts");
+  for (const name of readdirSync(mounts).filter(isWanted)) await unpinMounts(join(mounts, name));
+}
+
+/** Longer delays overflow timers. */
+const timerMsMax = 2 ** 31 - 1;
+const sigterm = 15;
+const exitReportMsMax = 3_000;
+
+const installationPath = (directory: string): string => join(directory, "cri.json");
+
+const ownerOf = (directory: string): string =>
+  createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 12);
+
+const unsupported = (what: string): RuntimeError => new RuntimeError("Unsupported", `the CRI runtime ${what}`);

@@ -1,0 +1,50 @@
+/** The images of a CRI runtime. It pulls by its own configuration of registries. */
+import { parseReference } from "../images/reference.ts";
+import type { ImageService, ImageStatus } from "../types.ts";
+import { cri, type Image } from "./api.ts";
+import { type CriConnection, hasCode, ignoreNotFound, rethrowAs } from "./connection.ts";
+
+/** containerd 1.6 waits for ever for a registry that has stalled. */
+const pullMsMax = 60 * 60_000;
+
+export function createCriImages(connection: CriConnection): ImageService {
+  let lastList: readonly ImageStatus[] = [];
+  return {
+    async status(image) {
+      const found = await findImage(connection, image);
+      return found && statusOf(found);
+    },
+    async pull(image, { auth, signal }) {
+      const { registry } = parseReference(image);
+      // With an address, containerd gives the credentials to this host only, and not to mirrors.
+      const serverAddress = `https://${registry === "docker.io" ? "registry-1.docker.io" : registry}`;
+      const request = { image: { image }, auth: auth && { ...auth, serverAddress } };
+      const pulled = connection.call(cri.pullImage, request, { timeoutMs: pullMsMax, signal });
+      const { imageRef } = await pulled.catch(rethrowAs("ImagePullFailed"));
+      return (await findImage(connection, imageRef))?.id ?? imageRef;
+    },
+    /** While the runtime is down, the last list: the node's status has it, and must tell of the problem. */
+    async list() {
+      try {
+        lastList = (await connection.call(cri.listImages, {}, { timeoutMs: 10_000 })).images.map(statusOf);
+      } catch (error) {
+        if (!hasCode(error, "Unavailable") && !hasCode(error, "DeadlineExceeded")) throw error;
+      }
+      return lastList;
+    },
+    async remove(image) {
+      await connection.call(cri.removeImage, { image: { image } }).catch(ignoreNotFound);
+    },
+  };
+}
+
+export async function findImage(connection: CriConnection, image: string): Promise<Image | undefined> {
+  return (await connection.call(cri.imageStatus, { image: { image } }).catch(ignoreNotFound))?.image;
+}
+
+function statusOf({ id, repoTags, repoDigests, size, uid, username, pinned }: Image): ImageStatus {
+  // An image with a name but without a digest of a registry was imported, and cannot be pulled again.
+  const isImported = repoDigests.length === 0 && repoTags.length > 0;
+  const user = uid === undefined ? username : String(uid.value);
+  return { id, repoTags, repoDigests, sizeBytes: size, pinned: pinned || isImported, user };
+}

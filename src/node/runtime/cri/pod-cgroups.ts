@@ -1,0 +1,18 @@
+/** The control groups of pods. CRI leaves them to the kubelet. */
+import { readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type CgroupLayout, createCgroup, removeCgroup, updatePodCgroup } from "../embedded/cgroup.ts";
+import type { SandboxConfig } from "../types.ts";
+
+export function createPodCgroup(layout: CgroupLayout, { cgroupParent, pidsLimit, resources }: SandboxConfig): void {
+  createCgroup(layout, cgroupParent, { pidsLimit });
+  if (resources) updatePodCgroup(layout, cgroupParent, resources);
+}
+
+/** With version 1, runc has made the group in every hierarchy, also in those that kubun does not use. */
+export function removePodCgroup(layout: CgroupLayout, { cgroupParent }: SandboxConfig): void {
+  const root = dirname(Object.values(layout.mounts)[0]!);
+  const hierarchies = layout.version === 1 ? readdirSync(root, { withFileTypes: true }) : [];
+  const others = hierarchies.filter((each) => each.isDirectory()).map(({ name }) => [name, join(root, name)]);
+  removeCgroup({ ...layout, mounts: { ...Object.fromEntries(others), ...layout.mounts } }, cgroupParent);
+}

@@ -1,0 +1,120 @@
+/**
+ * exec and attach. The runtime answers with the URL of its own streaming server, which speaks kubectl's protocol. This
+ * is the client, with SPDY: over WebSockets these servers cannot be told that the input has ended.
+ */
+import { connect, type Socket } from "node:net";
+import type { ByteStream } from "#lib/base/index.ts";
+import { SpdyConnection } from "#lib/spdy/index.ts";
+import { byteStreamOf } from "../streams/byte-stream.ts";
+import { type ProcessSession, RuntimeError } from "../types.ts";
+
+const headBytesMax = 16 * 1024;
+const handshakeMsMax = 30_000;
+const endOfTransmission = Uint8Array.of(4);
+
+/** The metav1.Status that ends a session. */
+interface FinalStatus {
+  readonly status?: string;
+  readonly message?: string;
+  readonly details?: { readonly causes?: readonly { readonly reason?: string; readonly message?: string }[] };
+}
+
+/** `exited` rejects when the runtime could not start the process, or has gone away. */
+export async function openSession(
+  url: string,
+  { stdin, tty }: { stdin: boolean; tty: boolean },
+): Promise<ProcessSession> {
+  const { socket, bytes } = await upgrade(new URL(url));
+  const connection = new SpdyConnection(bytes, {
+    role: "client",
+    endsWithReset: true,
+    onStream: (stream) => void stream.reset(),
+  });
+  connection.closed.catch(() => undefined);
+  const open = (streamtype: string) => connection.open({ streamtype });
+  const [status, input, stdout, stderr, sizes] = await Promise.all([
+    open("error"),
+    stdin ? open("stdin") : undefined,
+    open("stdout"),
+    tty ? undefined : open("stderr"),
+    tty ? open("resize") : undefined,
+  ]);
+  const exited = new Response(status.readable).text().then(exitCodeOf);
+  exited.catch(() => undefined);
+  const quietly = (work: Promise<unknown> | undefined) => void work?.catch(() => undefined);
+  return {
+    stdout: stdout.readable,
+    stderr: stderr?.readable ?? new Blob([]).stream(),
+    writeStdin: async (chunk) => input?.write(chunk),
+    // A terminal has no end, only a key for it.
+    closeStdin: () => quietly(tty ? input?.write(endOfTransmission) : input?.end()),
+    resize: ({ columns, rows }) => quietly(sizes?.write(Buffer.from(`{"Width":${columns},"Height":${rows}}\n`))),
+    exited,
+    close: () => void socket.destroy(),
+  };
+}
+
+function exitCodeOf(text: string): number {
+  const { status, message, details } = JSON.parse(text || "{}") as FinalStatus;
+  if (status === "Success") return 0;
+  const exitCode = details?.causes?.find(({ reason }) => reason === "ExitCode")?.message;
+  if (exitCode !== undefined) return Number(exitCode);
+  const why = message?.replace(/^Internal error occurred: /, "") ?? "the container runtime has ended the session";
+  throw new RuntimeError("StartFailed", why);
+}
+
+async function upgrade(url: URL): Promise<{ readonly socket: Socket; readonly bytes: ByteStream }> {
+  if (url.protocol !== "http:")
+    throw new RuntimeError("Unsupported", `turn off TLS of the runtime's server ${url.origin}`);
+  const socket = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port), noDelay: true });
+  const headers = ["Connection: Upgrade", "Upgrade: SPDY/3.1", "X-Stream-Protocol-Version: v4.channel.k8s.io"];
+  socket.write(
+    [`POST ${url.pathname} HTTP/1.1`, `Host: ${url.host}`, "Content-Length: 0", ...headers, "\r\n"].join("\r\n"),
+  );
+  return new Promise((resolve, reject) => {
+    const fail = (why: string) => {
+      socket.destroy();
+      reject(new RuntimeError("StartFailed", `the runtime's streaming server at ${url.host}: ${why}`));
+    };
+    let received = Buffer.alloc(0);
+    const onData = (chunk: Buffer) => {
+      received = Buffer.concat([received, chunk]);
+      const end = received.indexOf("\r\n\r\n");
+      if (end < 0) return received.length > headBytesMax ? fail("the answer is too long") : undefined;
+      const line = received.toString("latin1", 0, received.indexOf("\r\n"));
+      if (line.split(" ")[1] !== "101") return fail(line);
+      socket.off("data", onData).setTimeout(0);
+      resolve({ socket, bytes: byteStreamOf(socket, received.subarray(end + 4)) });
+    };
+    socket.on("data", onData).on("error", ({ message }) => fail(message));
+    socket.on("close", () => fail("the connection has ended")).setTimeout(handshakeMsMax, () => fail("no answer"));
+  });
+}
+
+/** A session for a command whose output comes as a whole at its end. */
+export function bufferedSession(
+  run: (signal: AbortSignal) => Promise<{ stdout: Uint8Array; stderr: Uint8Array; exitCode: number }>,
+): ProcessSession {
+  const closed = new AbortController();
+  const result = run(closed.signal);
+  const streamOf = (name: "stdout" | "stderr") =>
+    new ReadableStream<Uint8Array>({
+      async pull(controller) {
+        const output = await result.catch(() => undefined);
+        if (output) controller.enqueue(output[name]);
+        controller.close();
+      },
+    });
+  const exited = result.then(({ exitCode }) => exitCode);
+  exited.catch(() => undefined);
+  const nothing = () => undefined;
+  return {
+    stdout: streamOf("stdout"),
+    stderr: streamOf("stderr"),
+    exited,
+    closeStdin: nothing,
+    resize: nothing,
+    writeStdin: () => Promise.reject(new Error("the command has no input")),
+    close: () => closed.abort(),
+  };
+}

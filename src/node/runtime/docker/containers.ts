@@ -1,0 +1,151 @@
+/**
+ * The runtime's own containers as the daemon knows them. They are listed once and then kept current by the daemon's event
+ * stream, because each call to the daemon costs milliseconds.
+ */
+import type { Readable } from "node:stream";
+import type Docker from "dockerode";
+import type { Cancel, World } from "#lib/base/index.ts";
+import { RuntimeError } from "../types.ts";
+import { labels } from "./create-options.ts";
+import { statusCodeOf } from "./daemon.ts";
+import { type DockerRecord, isSandbox, recordOf } from "./records.ts";
+
+const reconnectMs = 1000;
+/** Events after which a container's record is read again. */
+const relevantActions: ReadonlySet<string> = new Set(["create", "start", "die", "oom", "destroy", "stop", "kill"]);
+
+export class DockerContainers {
+  readonly #world: World;
+  readonly #docker: () => Promise<Docker>;
+  /** Value of the label that tells these containers from others on the same daemon. */
+  readonly #owner: string;
+  readonly #records = new Map<string, DockerRecord>();
+  readonly #listeners = new Set<(sandboxId: string) => void>();
+  #events: Readable | undefined;
+  #cancelReconnect: Cancel = () => undefined;
+  #isClosed = false;
+
+  constructor(world: World, docker: () => Promise<Docker>, owner: string) {
+    this.#world = world;
+    this.#docker = docker;
+    this.#owner = owner;
+  }
+
+  get(id: string): DockerRecord | undefined {
+    return this.#records.get(id);
+  }
+
+  /** Throws NotFound. */
+  require(id: string): DockerRecord {
+    const record = this.#records.get(id);
+    if (!record) throw new RuntimeError("NotFound", `container ${id} not found`);
+    return record;
+  }
+
+  all(): readonly DockerRecord[] {
+    return [...this.#records.values()];
+  }
+
+  ofSandbox(sandboxId: string): readonly DockerRecord[] {
+    return this.all().filter((record) => record.labels[labels.sandbox] === sandboxId);
+  }
+
+  /** Reads one container's record again; undefined when the container is gone. */
+  async inspect(id: string): Promise<DockerRecord | undefined> {
+    try {
+      const record = recordOf(await (await this.#docker()).getContainer(id).inspect());
+      if (record.labels[labels.owner] !== this.#owner) return undefined;
+      this.#records.set(record.id, record);
+      return record;
+    } catch (error) {
+      if (statusCodeOf(error) !== 404) throw error;
+      this.#records.delete(id);
+      return undefined;
+    }
+  }
+
+  /** As `inspect`, and listeners hear of it. */
+  async refresh(id: string): Promise<void> {
+    const record = await this.inspect(id);
+    if (record) this.notify(record);
+  }
+
+  forget(id: string): void {
+    const record = this.#records.get(id);
+    this.#records.delete(id);
+    if (record) this.notify(record);
+  }
+
+  onChange(listener: (sandboxId: string) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Subscribes to events before it lists, so that no change falls between the two. */
+  async follow(): Promise<void> {
+    const label = [`${labels.owner}=${this.#owner}`];
+    const api = await this.#docker();
+    const events = await api.getEvents({ filters: JSON.stringify({ type: ["container"], label }) });
+    this.#read(events as unknown as Readable);
+    const list = await api.listContainers({ all: true, filters: { label } });
+    const present = new Set(list.map(({ Id }) => Id));
+    for (const id of this.#records.keys()) if (!present.has(id)) this.#records.delete(id);
+    await Promise.all(list.map(({ Id }) => this.inspect(Id)));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelReconnect();
+    this.#events?.destroy();
+    this.#listeners.clear();
+  }
+
+  #read(stream: Readable): void {
+    this.#events = stream;
+    let rest = "";
+    stream.on("data", (chunk: Buffer) => {
+      const lines = (rest + chunk.toString()).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) if (line.trim()) void this.#onEvent(line);
+    });
+    const onEnd = () => {
+      if (this.#isClosed || this.#events !== stream) return;
+      this.#events = undefined;
+      this.#world.log.warn("the Docker daemon's event stream ended, connecting again");
+      this.#reconnectLater();
+    };
+    for (const name of ["end", "close", "error"]) stream.on(name, onEnd);
+  }
+
+  #reconnectLater(): void {
+    this.#cancelReconnect = this.#world.clock.after(reconnectMs, () => void this.#reconnect());
+  }
+
+  async #reconnect(): Promise<void> {
+    try {
+      await this.follow();
+      for (const record of this.#records.values()) this.notify(record);
+    } catch (error) {
+      this.#world.log.warn("the Docker daemon does not answer", { error });
+      this.#reconnectLater();
+    }
+  }
+
+  async #onEvent(line: string): Promise<void> {
+    try {
+      const { Action: action = "", Actor: actor } = JSON.parse(line) as { Action?: string; Actor?: { ID?: string } };
+      if (!actor?.ID || !relevantActions.has(action)) return;
+      const before = this.#records.get(actor.ID);
+      const record = (await this.inspect(actor.ID)) ?? before;
+      if (record) this.notify(record);
+    } catch (error) {
+      this.#world.log.warn("an event of the Docker daemon cannot be handled", { error });
+    }
+  }
+
+  /** Tells listeners that something about the record's sandbox has changed. */
+  notify(record: DockerRecord): void {
+    const sandboxId = isSandbox(record) ? record.id : record.labels[labels.sandbox];
+    if (sandboxId) for (const listener of [...this.#listeners]) listener(sandboxId);
+  }
+}

@@ -1,0 +1,59 @@
+/** Connection to the Docker daemon, and what dockerode lacks: errors by status code, streams of any path. */
+import type { Duplex } from "node:stream";
+import type Docker from "dockerode";
+import { RuntimeError } from "../types.ts";
+import { pauseProgram } from "../pause-program.ts";
+import { pauseImage, pauseRootfs } from "./pause-image.ts";
+
+/** dockerode is loaded here and on first use: nodes with another runtime do not pay for it. */
+export async function connectDocker(socketPath: string | undefined): Promise<Docker> {
+  const { default: Dockerode } = await import("dockerode");
+  if (socketPath) return new Dockerode({ socketPath });
+  return process.env.DOCKER_HOST ? new Dockerode() : new Dockerode({ socketPath: "/var/run/docker.sock" });
+}
+
+export const statusCodeOf = (error: unknown): number | undefined => (error as { statusCode?: number }).statusCode;
+
+/** The daemon's own message, without dockerode's `(HTTP code 404) no such container - …`. */
+export function messageOf(error: unknown): string {
+  const { json } = error as { json?: { message?: string } };
+  return json?.message ?? (error instanceof Error ? error.message : String(error));
+}
+
+/** Undefined when the daemon answers with one of `statusCodes`. */
+export async function ignoring<T>(statusCodes: readonly number[], call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    const code = statusCodeOf(error);
+    if (code !== undefined && statusCodes.includes(code)) return undefined;
+    throw error;
+  }
+}
+
+/** A GET whose answer is read as it arrives. dockerode's own methods read logs into memory unless they are followed. */
+export function openStream(api: Docker, path: string, options: object): Promise<Duplex> {
+  return new Promise((resolve, reject) => {
+    const statusCodes = { 200: true, 404: "no such container", 500: "server error" };
+    const request = { path, method: "GET", isStream: true, statusCodes, options };
+    api.modem.dial(request, (error, stream) => (error ? reject(error) : resolve(stream as Duplex)));
+  });
+}
+
+/** Imports the image that sandbox containers run, unless the daemon has it. */
+export async function ensurePauseImage(api: Docker): Promise<void> {
+  const present = await ignoring([404], api.getImage(pauseImage).inspect());
+  if (present) return;
+  if (process.arch !== "x64" && process.arch !== "arm64") {
+    throw new RuntimeError("Unsupported", `there is no sandbox program for ${process.arch}`);
+  }
+  const rootfs = pauseRootfs(pauseProgram(process.arch));
+  const [repo, tag] = pauseImage.split(":");
+  const { Readable } = await import("node:stream");
+  const progress = await api.importImage(Readable.from(rootfs) as never, { repo, tag } as never);
+  await new Promise<void>((resolve, reject) =>
+    api.modem.followProgress(progress as unknown as NodeJS.ReadableStream, (error) =>
+      error ? reject(error) : resolve(),
+    ),
+  );
+}

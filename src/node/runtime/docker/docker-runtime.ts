@@ -1,0 +1,374 @@
+/**
+ * Pods on a Docker daemon. A sandbox is a container that only waits; the pod's containers join its namespaces. The pod
+ * network wires that namespace itself, so the daemon may run without a bridge and without iptables.
+ */
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path/posix";
+import type Docker from "dockerode";
+import type { World } from "#lib/base/index.ts";
+import type { PodNetwork } from "#node/network/index.ts";
+import { type CgroupLayout, createCgroup, detectCgroups, removeCgroup, updatePodCgroup } from "../embedded/cgroup.ts";
+import { requireOrdinaryHandler } from "../runtime-handler.ts";
+import { readNodeStats } from "../node-stats.ts";
+import {
+  type ByteStream,
+  type CgroupResources,
+  type ContainerConfig,
+  type ContainerDiskSpace,
+  type ContainerStatus,
+  type ExecOptions,
+  type ImageService,
+  type LogOptions,
+  type LogRecord,
+  type NodeStats,
+  type ProcessSession,
+  type Runtime,
+  RuntimeError,
+  type SandboxConfig,
+  type SandboxStatus,
+} from "../types.ts";
+import { readSeccompProfile } from "../seccomp-profile.ts";
+import { DockerContainers } from "./containers.ts";
+import {
+  containerName,
+  containerOptions,
+  type DaemonFacts,
+  labels,
+  resourceOptions,
+  sandboxName,
+  sandboxOptions,
+} from "./create-options.ts";
+import { connectDocker, ensurePauseImage, ignoring, messageOf, statusCodeOf } from "./daemon.ts";
+import { dialIn } from "../streams/dial.ts";
+import { createDockerImages } from "./images.ts";
+import { ProcessUsage } from "../usage/process-usage.ts";
+import type { SandboxUsage } from "../usage/types.ts";
+import { attachTo, execIn, readLogOf } from "./processes.ts";
+import { containerStatusOf, type DockerRecord, isRunning, isSandbox, sandboxStatusOf } from "./records.ts";
+
+export interface DockerRuntimeOptions {
+  readonly world: World;
+  /** Holds files of sandboxes. Its path also tells this runtime's containers from others on the same daemon. */
+  readonly directory: string;
+  readonly network: PodNetwork;
+  /** Default: DOCKER_HOST, else /var/run/docker.sock. */
+  readonly socketPath?: string;
+}
+
+export function createDockerRuntime(options: DockerRuntimeOptions): Runtime {
+  return new DockerRuntime(options);
+}
+
+class DockerRuntime implements Runtime {
+  readonly name = "docker";
+  readonly images: ImageService;
+  readonly #options: DockerRuntimeOptions;
+  readonly #owner: string;
+  readonly #containers: DockerContainers;
+  /** By sandbox. */
+  readonly #ips = new Map<string, readonly string[]>();
+  readonly #usage: ProcessUsage;
+  #client: Promise<Docker> | undefined;
+  #daemon: DaemonFacts = { hasCgroupPaths: false };
+  /** Where the daemon keeps images, if it runs on this machine. */
+  #imageDirectory: string | undefined;
+  /** Absent: pods have no control groups of their own. */
+  #cgroups: CgroupLayout | undefined;
+  #started: Promise<void> | undefined;
+
+  constructor(options: DockerRuntimeOptions) {
+    this.#options = options;
+    this.#owner = ownerOf(options.directory);
+    const docker = () => this.#docker();
+    this.#containers = new DockerContainers(options.world, docker, this.#owner);
+    this.images = createDockerImages(docker);
+    this.#usage = new ProcessUsage(options.world.clock, options.network);
+  }
+
+  start(): Promise<void> {
+    return (this.#started ??= this.#start());
+  }
+
+  async close(): Promise<void> {
+    this.#containers.close();
+    this.#usage.close();
+  }
+
+  async version() {
+    const { Version } = await (await this.#docker()).version();
+    const mounts = { imageMounts: false, recursiveReadOnlyMounts: false };
+    const users = { userNamespaces: false, supplementalGroupsPolicy: false };
+    const podCgroups = this.#cgroups !== undefined;
+    return { runtimeName: "docker", runtimeVersion: Version, podCgroups, ...mounts, ...users };
+  }
+
+  onChange(listener: (sandboxId: string) => void): () => void {
+    return this.#containers.onChange(listener);
+  }
+
+  async listSandboxes(): Promise<readonly SandboxStatus[]> {
+    const sandboxes = this.#containers.all().filter(isSandbox);
+    return sandboxes.map((record) => sandboxStatusOf(record, this.#ips.get(record.id) ?? []));
+  }
+
+  async listContainers(): Promise<readonly ContainerStatus[]> {
+    const containers = this.#containers.all().filter((record) => !isSandbox(record));
+    return containers.map(containerStatusOf);
+  }
+
+  async runSandbox(config: SandboxConfig): Promise<string> {
+    requireOrdinaryHandler(config, this.name);
+    if (config.isFenced) throw cannotFence();
+    if (!config.hostUsers) {
+      throw new RuntimeError("Unsupported", "the docker runtime has no user namespaces for single pods");
+    }
+    const id = await this.#create(sandboxName(this.#owner, config), sandboxOptions(this.#owner, config, this.#daemon));
+    await ignoring([304], (await this.#container(id)).start());
+    const record = await this.#containers.inspect(id);
+    if (!record || !isRunning(record)) {
+      throw new RuntimeError("CreateFailed", `the sandbox ended at once: ${record?.error ?? "gone"}`);
+    }
+    const directory = this.#directoryOf(id);
+    await mkdir(directory, { recursive: true });
+    await writeFile(join(directory, "resolv.conf"), resolvConf(config));
+    await writeFile(join(directory, "sandbox.json"), JSON.stringify(config));
+    if (config.resources) await this.updateSandboxResources(id, config.resources);
+    try {
+      if (!config.hostNetwork) await this.#attachNetwork(record, config.portMappings);
+    } catch (error) {
+      await this.removeContainer(id);
+      throw new RuntimeError("CreateFailed", `pod network: ${messageOf(error)}`, error);
+    }
+    this.#containers.notify(record);
+    return id;
+  }
+
+  async stopSandbox(id: string): Promise<void> {
+    const record = this.#containers.get(id);
+    if (!record) return;
+    const running = this.#containers.ofSandbox(id).filter(isRunning);
+    await Promise.all(running.map((each) => this.#kill(each.id)));
+    if (!isHostNetwork(record)) await this.#options.network.detach(id);
+    this.#ips.delete(id);
+    if (isRunning(record)) await this.#kill(id);
+  }
+
+  async removeSandbox(id: string): Promise<void> {
+    if (!this.#containers.get(id)) return;
+    await this.stopSandbox(id);
+    await Promise.all(this.#containers.ofSandbox(id).map((each) => this.removeContainer(each.id)));
+    await this.removeContainer(id);
+    const config = await this.#configOf(id).catch(() => undefined);
+    if (config && this.#cgroups) removeCgroup(this.#cgroups, config.cgroupParent);
+    await rm(this.#directoryOf(id), { recursive: true, force: true });
+  }
+
+  async updateSandboxResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#containers.require(id);
+    if (!this.#cgroups) return;
+    const { cgroupParent } = await this.#configOf(id);
+    createCgroup(this.#cgroups, cgroupParent);
+    updatePodCgroup(this.#cgroups, cgroupParent, resources);
+  }
+
+  fenceClockMs(): number {
+    return 0;
+  }
+
+  async extendFence(): Promise<void> {
+    throw cannotFence();
+  }
+
+  async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
+    if (config.hooks?.length) throw new RuntimeError("CreateFailed", "Docker runs no hooks for devices");
+    if (config.imageMounts?.length) throw new RuntimeError("Unsupported", "the docker runtime has no image volumes");
+    this.#requireRunning(sandboxId, "sandbox");
+    const directory = this.#directoryOf(sandboxId);
+    const sandbox = await this.#configOf(sandboxId);
+    const context = {
+      owner: this.#owner,
+      sandboxId,
+      sandbox,
+      resolvConf: join(directory, "resolv.conf"),
+      daemon: this.#daemon,
+      seccompProfile: await readSeccompProfile(config.security),
+    };
+    const id = await this.#create(containerName(this.#owner, sandboxId, config), containerOptions(config, context));
+    await this.#containers.refresh(id);
+    return id;
+  }
+
+  async startContainer(id: string): Promise<void> {
+    this.#containers.require(id);
+    try {
+      await ignoring([304], (await this.#container(id)).start());
+    } catch (error) {
+      const isGone = statusCodeOf(error) === 404 && !this.#containers.get(id);
+      throw new RuntimeError(isGone ? "NotFound" : "StartFailed", messageOf(error), error);
+    } finally {
+      await this.#containers.refresh(id);
+    }
+  }
+
+  async updateContainerResources(id: string, resources: CgroupResources): Promise<void> {
+    this.#requireRunning(id, "container");
+    try {
+      await (await this.#container(id)).update(resourceOptions(resources));
+    } catch (error) {
+      throw new RuntimeError("UpdateFailed", messageOf(error), error);
+    }
+  }
+
+  async stopContainer(id: string, graceSeconds: number): Promise<void> {
+    const record = this.#containers.get(id);
+    if (!record || !isRunning(record)) return;
+    await ignoring([304, 404], (await this.#container(id)).stop({ t: Math.max(0, Math.ceil(graceSeconds)) }));
+    await this.#containers.refresh(id);
+  }
+
+  async removeContainer(id: string): Promise<void> {
+    // 409: the daemon is removing it already.
+    await ignoring([404, 409], (await this.#container(id)).remove({ force: true, v: true }));
+    this.#containers.forget(id);
+  }
+
+  async nodeStats(directory: string): Promise<NodeStats> {
+    const images = this.#imageDirectory;
+    return readNodeStats({ nodeFs: directory, imageFs: images && existsSync(images) ? images : directory });
+  }
+
+  /** Without the logs, which the daemon keeps and rotates, and without a count of inodes. */
+  async containerDiskUsage(id: string): Promise<ContainerDiskSpace> {
+    const [info] = await (await this.#docker()).listContainers({ all: true, size: true, filters: { id: [id] } });
+    const { SizeRw: bytes = 0 } = (info ?? {}) as { SizeRw?: number };
+    return { layer: { bytes, inodes: 0 }, logs: { bytes: 0, inodes: 0 } };
+  }
+
+  async exec(id: string, options: ExecOptions): Promise<ProcessSession> {
+    this.#requireRunning(id, "container");
+    return execIn(await this.#container(id), options, this.#options.world.clock);
+  }
+
+  async attach(
+    id: string,
+    { stdin, tty }: { readonly stdin: boolean; readonly tty: boolean },
+  ): Promise<ProcessSession> {
+    const record = this.#requireRunning(id, "container");
+    return attachTo(await this.#container(id), { stdin, tty: tty || record.tty });
+  }
+
+  async dial(sandboxId: string, port: number): Promise<ByteStream> {
+    const { pid } = this.#requireRunning(sandboxId, "sandbox");
+    return dialIn(`/proc/${pid}/ns/net`, port);
+  }
+
+  async *readLog(id: string, options: LogOptions): AsyncGenerator<LogRecord> {
+    yield* readLogOf(await this.#docker(), this.#containers.require(id), options);
+  }
+
+  async usage(): Promise<readonly SandboxUsage[]> {
+    const records = this.#containers.all().filter(isRunning);
+    return this.#usage.read(
+      records.filter(isSandbox).map(({ id }) => id),
+      records.map(({ id, pid, labels: own }) => ({ id, pid, sandboxId: own[labels.sandbox] })),
+    );
+  }
+
+  async #start(): Promise<void> {
+    const { directory, network } = this.#options;
+    try {
+      const info = (await (await this.#docker()).info()) as { CgroupDriver?: string; DockerRootDir?: string };
+      this.#daemon = { hasCgroupPaths: info.CgroupDriver === "cgroupfs" };
+      this.#cgroups = this.#daemon.hasCgroupPaths ? detectCgroups() : undefined;
+      this.#imageDirectory = info.DockerRootDir;
+    } catch (error) {
+      const message = `no Docker daemon answers: ${messageOf(error)}. Start one, or set DOCKER_HOST.`;
+      throw new RuntimeError("Unsupported", message, error);
+    }
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await ensurePauseImage(await this.#docker());
+    await this.#containers.follow();
+    await network.start();
+    const sandboxes = this.#containers.all().filter(isSandbox);
+    for (const record of sandboxes) {
+      if (isRunning(record) && !isHostNetwork(record)) await this.#attachNetwork(record, []);
+    }
+    await network.retain(new Set(sandboxes.map(({ id }) => id)));
+  }
+
+  /** Idempotent: a sandbox that has an address keeps it. */
+  async #attachNetwork(record: DockerRecord, portMappings: SandboxConfig["portMappings"]): Promise<void> {
+    const netnsPath = `/proc/${record.pid}/ns/net`;
+    const { ips } = await this.#options.network.attach({ sandboxId: record.id, netnsPath, portMappings });
+    this.#ips.set(record.id, ips);
+  }
+
+  /** Resolves with the id of the container of that name, also when it exists already. */
+  async #create(name: string, request: Docker.ContainerCreateOptions): Promise<string> {
+    const api = await this.#docker();
+    try {
+      return (await api.createContainer(request)).id;
+    } catch (error) {
+      if (statusCodeOf(error) === 409) return (await api.getContainer(name).inspect()).Id;
+      if (statusCodeOf(error) === 404) throw new RuntimeError("ImageNotFound", messageOf(error), error);
+      throw new RuntimeError("CreateFailed", messageOf(error), error);
+    }
+  }
+
+  async #kill(id: string): Promise<void> {
+    const container = await this.#container(id);
+    await ignoring([404, 409], container.kill({ signal: "KILL" }));
+    await ignoring([404], container.wait({ condition: "not-running" }));
+    await this.#containers.inspect(id);
+  }
+
+  #requireRunning(id: string, what: "container" | "sandbox"): DockerRecord {
+    const record = this.#containers.require(id);
+    if (isRunning(record)) return record;
+    throw new RuntimeError("NotRunning", `${what} ${id} is not ${what === "sandbox" ? "ready" : "running"}`);
+  }
+
+  #configOf(sandboxId: string): Promise<SandboxConfig> {
+    return Bun.file(join(this.#directoryOf(sandboxId), "sandbox.json")).json();
+  }
+
+  #directoryOf(sandboxId: string): string {
+    return join(this.#options.directory, "sandboxes", sandboxId);
+  }
+
+  #docker(): Promise<Docker> {
+    return (this.#client ??= connectDocker(this.#options.socketPath));
+  }
+
+  async #container(id: string): Promise<Docker.Container> {
+    return (await this.#docker()).getContainer(id);
+  }
+}
+
+/** Removes every container that the runtime of this directory made. */
+export async function destroyDockerRuntime(directory: string, socketPath?: string): Promise<void> {
+  const api = await connectDocker(socketPath);
+  const filters = { label: [`${labels.owner}=${ownerOf(directory)}`] };
+  for (const { Id } of await api.listContainers({ all: true, filters })) {
+    await ignoring([404, 409], api.getContainer(Id).remove({ force: true, v: true }));
+  }
+  await rm(directory, { recursive: true, force: true });
+}
+
+const ownerOf = (directory: string): string => createHash("sha256").update(directory).digest("hex").slice(0, 12);
+
+/** A fence must hold without the agent, and no process of kubun runs beside Docker's containers to see to that. */
+const cannotFence = (): RuntimeError => new RuntimeError("Unsupported", "the docker runtime cannot fence pods");
+
+const isHostNetwork = (record: DockerRecord): boolean => record.labels[labels.hostNetwork] === "true";
+
+function resolvConf({ dns }: SandboxConfig): string {
+  const lines = [
+    ...(dns.searches.length > 0 ? [`search ${dns.searches.join(" ")}`] : []),
+    ...dns.servers.map((server) => `nameserver ${server}`),
+    ...(dns.options.length > 0 ? [`options ${dns.options.join(" ")}`] : []),
+  ];
+  return lines.map((line) => `${line}\n`).join("");
+}

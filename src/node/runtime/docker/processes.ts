@@ -1,0 +1,111 @@
+/** Processes in Docker containers: exec, attach and logs. */
+import type { Duplex } from "node:stream";
+import type Docker from "dockerode";
+import type { Clock } from "#lib/base/index.ts";
+import { byteStreamOf } from "../streams/byte-stream.ts";
+import {
+  type ByteStream,
+  type ExecOptions,
+  type LogOptions,
+  type LogRecord,
+  type ProcessSession,
+  RuntimeError,
+} from "../types.ts";
+import { openStream } from "./daemon.ts";
+import type { DockerRecord } from "./records.ts";
+import { readLogRecords, sessionOf } from "./streams.ts";
+
+const execPollMs = 5;
+
+export async function execIn(
+  container: Docker.Container,
+  { command, tty, stdin }: ExecOptions,
+  clock: Clock,
+): Promise<ProcessSession> {
+  const options = { Cmd: [...command], AttachStdin: stdin, AttachStdout: true, AttachStderr: true, Tty: tty };
+  const process = await container.exec(options);
+  const socket: Duplex = await process.start({ hijack: true, stdin: true, Tty: tty });
+  // The socket is read from the start: a short process may end its stream before `untilStarted` has resolved.
+  const bytes = byteStreamOf(socket);
+  await untilStarted(process, bytes, clock);
+  return sessionOf(bytes, {
+    tty,
+    exited: async (ended) => {
+      await ended;
+      return (await process.inspect()).ExitCode ?? 137;
+    },
+    resize: ({ columns, rows }) => process.resize({ w: columns, h: rows }),
+    close() {
+      // The daemon forgets an exec whose connection is closed, so the process is killed before that.
+      void killProcess(process).then(() => socket.destroy());
+    },
+  });
+}
+
+/**
+ * The daemon answers before the process runs, does not report its start, and reports a command that does not exist as
+ * output. So it is polled until it knows the process id: from then on the process can be resized and killed.
+ */
+async function untilStarted(process: Docker.Exec, { readable }: ByteStream, clock: Clock): Promise<void> {
+  while (true) {
+    const { Pid, Running, ExitCode } = await process.inspect();
+    if (Pid > 0) return;
+    if (!Running) {
+      const text = (await new Response(readable).text()).replace(/^[\x00-\x08]*/, "").trim();
+      throw new RuntimeError("StartFailed", text || `the command cannot be executed (${ExitCode})`);
+    }
+    await new Promise<void>((resolve) => void clock.after(execPollMs, resolve));
+  }
+}
+
+/** Docker's API cannot end an exec, so its process gets a signal from this machine. */
+async function killProcess(exec: Docker.Exec): Promise<void> {
+  try {
+    const { Running, Pid } = await exec.inspect();
+    if (Running && Pid > 0) process.kill(Pid, "SIGKILL");
+  } catch {
+    // The process is gone with its container.
+  }
+}
+
+export async function attachTo(
+  container: Docker.Container,
+  { stdin, tty }: { readonly stdin: boolean; readonly tty: boolean },
+): Promise<ProcessSession> {
+  const options = { stream: true, stdin, stdout: true, stderr: true, hijack: true };
+  const socket = (await container.attach(options)) as Duplex;
+  return sessionOf(byteStreamOf(socket), {
+    tty,
+    exited: async (ended) => {
+      await ended;
+      const { StatusCode } = (await container.wait({ condition: "not-running" })) as { StatusCode: number };
+      return StatusCode;
+    },
+    resize: ({ columns, rows }) => container.resize({ w: columns, h: rows }),
+    close: () => void socket.destroy(),
+  });
+}
+
+export async function* readLogOf(
+  api: Docker,
+  { id, tty }: DockerRecord,
+  { follow, tailLines, sinceMs, signal }: LogOptions,
+): AsyncGenerator<LogRecord> {
+  const query = {
+    follow,
+    stdout: true,
+    stderr: true,
+    timestamps: true,
+    ...(tailLines === undefined ? {} : { tail: tailLines }),
+    ...(sinceMs === undefined ? {} : { since: String(sinceMs / 1000) }),
+  };
+  const stream = await openStream(api, `/containers/${id}/logs?`, query);
+  const abort = () => stream.destroy();
+  signal?.addEventListener("abort", abort, { once: true });
+  try {
+    yield* readLogRecords(byteStreamOf(stream).readable, tty);
+  } finally {
+    signal?.removeEventListener("abort", abort);
+    stream.destroy();
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * Gives the shim an executable that nothing can write to.
+ *
+ * Until its execve a container's process runs the agent's binary, and `/proc/<pid>/exe` leads there. Through a
+ * read-only mount that path cannot be opened for writing, whatever the container's privileges (the class of
+ * CVE-2019-5736).
+ */
+import { closeSync, openSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { cloneMountTree, mount, unmount, systemCall, Arena } from "#lib/linux/io.ts";
+import { AT_FDCWD, MOUNT_ATTR, MOVE_MOUNT_F_EMPTY_PATH, MS } from "#lib/linux/index.ts";
+
+export const protectedBinaryPath = (runDirectory: string) => join(runDirectory, "agent");
+
+/** Returns the command with the protected executable. Idempotent; follows an upgrade of the binary. */
+export function protectBinary(command: readonly string[], runDirectory: string): readonly string[] {
+  const [executable = "", ...rest] = command;
+  const target = protectedBinaryPath(runDirectory);
+  const present = statSync(target, { throwIfNoEntry: false });
+  const own = statSync(executable);
+  // `protectAgent` puts an empty file there, so the binary's own inode can only be the mount.
+  if (present?.ino === own.ino && present.dev === own.dev) return [target, ...rest];
+  // The mount of an older binary. Detaching it does not disturb the processes that run it.
+  unmount(target);
+  rmSync(target, { force: true });
+  closeSync(openSync(target, "w", 0o500));
+  const tree = cloneMountTree(executable, {
+    set: MOUNT_ATTR.RDONLY | MOUNT_ATTR.NOSUID | MOUNT_ATTR.NODEV,
+    propagation: MS.PRIVATE,
+  });
+  const arena = new Arena();
+  try {
+    systemCall(
+      "move_mount",
+      `mount ${target}`,
+      tree,
+      arena.string(""),
+      AT_FDCWD,
+      arena.string(target),
+      MOVE_MOUNT_F_EMPTY_PATH,
+    );
+  } finally {
+    arena.release();
+    closeSync(tree);
+  }
+  return [target, ...rest];
+}
+
+export function releaseBinary(runDirectory: string): void {
+  const target = protectedBinaryPath(runDirectory);
+  unmount(target);
+  rmSync(target, { force: true });
+}
+
+/** The sandbox's /dev/shm. */
+export function mountShm(path: string): void {
+  mount({
+    source: "shm",
+    target: path,
+    type: "tmpfs",
+    flags: MS.NOSUID | MS.NODEV | MS.NOEXEC,
+    data: "mode=1777,size=65536k",
+  });
+}

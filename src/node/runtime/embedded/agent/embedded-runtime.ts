@@ -1,0 +1,606 @@
+/**
+ * The embedded container runtime: no daemon, no helper binary.
+ *
+ * Truth is on disk and in the shim; this object is a cache of it, rebuilt by `start`. Calls for one sandbox are
+ * serialised, so that the kubelet may repeat any of them.
+ */
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { release } from "node:os";
+import { isAbsolute, join, resolve } from "node:path";
+import { type Cancel, KeyedLock, refuseNewerFormat, repeat, Semaphore, type World } from "#lib/base/index.ts";
+import { architecture, measureDiskUsage } from "#lib/linux/io.ts";
+import type { PodNetwork } from "#node/network/index.ts";
+import { readNodeStats } from "../../node-stats.ts";
+import { logFilesOf, measureLog } from "../../logs/log-files.ts";
+import { requireOrdinaryHandler } from "../../runtime-handler.ts";
+import { readCriLog } from "../../logs/read-cri-log.ts";
+import { type EmbeddedImages, EmbeddedImageService } from "../../images/service.ts";
+import type { Registries } from "../../images/registries.ts";
+import {
+  type ByteStream,
+  type CgroupResources,
+  type ContainerConfig,
+  type ContainerDiskSpace,
+  type ContainerStatus,
+  type ExecOptions,
+  type LogOptions,
+  type LogRecord,
+  type NodeStats,
+  type ProcessSession,
+  type Runtime,
+  RuntimeError,
+  type SandboxConfig,
+  type SandboxStatus,
+} from "../../types.ts";
+import { UsageReader } from "../../usage/usage-reader.ts";
+import type { SandboxUsage } from "../../usage/types.ts";
+import { protectBinary } from "./agent-binary.ts";
+import { detectCgroups } from "../cgroup.ts";
+import { bootTimeMs } from "../shim/fence.ts";
+import { readJson, StateFiles, writeJson } from "../files.ts";
+import { layersOf, resolveImageMount, rootChangesOf } from "./image-mounts.ts";
+import { checkHost, readHostFacts } from "./preflight.ts";
+import { ShimSupervisor } from "./shim-supervisor.ts";
+import { readSeccompProfile } from "../../seccomp-profile.ts";
+import { resolveProcess, resolveStopSignal } from "../process-spec.ts";
+import { type ContainerEntry, newSandboxRecord, Sandbox, type SandboxHost } from "./sandbox.ts";
+import {
+  containerCgroup,
+  type ContainerRecord,
+  containerPath,
+  containerRecordPath,
+  type ContainerState,
+  containerStatePath,
+  containersPath,
+  createdState,
+  imagesPath,
+  type Paths,
+  recordVersion,
+  sandboxCgroup,
+  type SandboxRecord,
+  sandboxPath,
+  sandboxRecordPath,
+  sandboxesPath,
+} from "../records.ts";
+import { nextHostId } from "../user-namespace.ts";
+
+export interface EmbeddedRuntimeOptions {
+  readonly world: World;
+  /** State, images and root file systems. */
+  readonly directory: string;
+  /** How to run this program again, e.g. `["/usr/bin/agent"]` or `["bun", "cmd/agent/main.ts"]`. */
+  readonly agentCommand: readonly string[];
+  readonly network: PodNetwork;
+  /** Prefix of all control groups. Default: none, so `kubepods` is at the top of each hierarchy. */
+  readonly cgroupRoot?: string;
+  /** Sockets and mounts; default below /run, by a hash of `directory`. */
+  readonly runDirectory?: string;
+  /** A container's log is rotated at this size; default 10 MiB. */
+  readonly logSizeMax?: number;
+  /** How many files of a log there may be; default 5. */
+  readonly logFilesMax?: number;
+  /** Mirrors and settings of registries. Called for each pull. */
+  readonly registries?: () => Registries;
+}
+
+export interface EmbeddedRuntime extends Runtime {
+  readonly images: EmbeddedImages;
+}
+
+export function createEmbeddedRuntime(options: EmbeddedRuntimeOptions): EmbeddedRuntime {
+  return new EmbeddedRuntimeDriver(options);
+}
+
+/** Sockets have short paths, so they do not live in the data directory. */
+export function defaultRunDirectory(directory: string): string {
+  return `/run/kubun/${createHash("sha256").update(resolve(directory)).digest("hex").slice(0, 12)}`;
+}
+
+const runtimeVersion = "1";
+
+/**
+ * Sandboxes created at a time. Each blocks this thread for some milliseconds, and the agent's other parts run on it,
+ * too.
+ */
+const sandboxStartsMax = 8;
+const repairIntervalMs = 10_000;
+
+class EmbeddedRuntimeDriver implements EmbeddedRuntime {
+  readonly name = "embedded";
+  readonly images: EmbeddedImageService;
+  readonly #world: World;
+  readonly #network: PodNetwork;
+  readonly #paths: Paths;
+  readonly #options: EmbeddedRuntimeOptions;
+  readonly #agentCommand: readonly string[];
+  readonly #sandboxes = new Map<string, Sandbox>();
+  readonly #listeners = new Set<(sandboxId: string) => void>();
+  readonly #locks = new KeyedLock();
+  readonly #starts = new Semaphore(sandboxStartsMax);
+  #host: SandboxHost | undefined;
+  #lastHostId: number | undefined;
+  #usage: UsageReader | undefined;
+  #cancelRepair: Cancel | undefined;
+  #cancelShimCheck: Cancel | undefined;
+
+  constructor(options: EmbeddedRuntimeOptions) {
+    this.#world = options.world;
+    this.#network = options.network;
+    this.#options = options;
+    const directory = resolve(options.directory);
+    this.#paths = { directory, runDirectory: options.runDirectory ?? defaultRunDirectory(directory) };
+    this.#agentCommand = options.agentCommand.map((part, index) =>
+      (index === 0 || part.endsWith(".ts")) && !isAbsolute(part) ? resolve(part) : part,
+    );
+    this.images = new EmbeddedImageService({
+      world: options.world,
+      directory: imagesPath(this.#paths),
+      agentCommand: this.#agentCommand,
+      layersInUse: () => this.#layersInUse(),
+      registries: options.registries,
+    });
+  }
+
+  async start(): Promise<void> {
+    if (this.#host) return;
+    const cgroups = detectCgroups();
+    checkHost(readHostFacts(cgroups !== undefined));
+    for (const path of [sandboxesPath(this.#paths), containersPath(this.#paths), this.#paths.runDirectory]) {
+      mkdirSync(path, { recursive: true, mode: 0o700 });
+    }
+    const shim = new ShimSupervisor(this.#paths, protectBinary(this.#agentCommand, this.#paths.runDirectory));
+    await shim.retireForeign();
+    const warn = (message: string) => this.#world.log.warn(message);
+    const host: SandboxHost = {
+      ...this.#paths,
+      cgroupRoot: this.#options.cgroupRoot ?? "",
+      cgroups: cgroups!,
+      shim,
+      logSizeMax: this.#options.logSizeMax ?? 10 * 1024 * 1024,
+      logFilesMax: this.#options.logFilesMax ?? 5,
+      now: () => this.#world.clock.now(),
+      stateFiles: new StateFiles(warn),
+      warn,
+      changed: (sandboxId) => this.#changed(sandboxId),
+    };
+    await this.#adopt(host);
+    this.images.start();
+    await this.#network.start();
+    const running = [...this.#sandboxes.values()].filter((sandbox) => !sandbox.record.stopped);
+    await this.#network.retain(new Set(running.map((sandbox) => sandbox.id)));
+    this.#host = host;
+    this.#cancelShimCheck = repeat(this.#world.clock, repairIntervalMs, () => {
+      if (shim.check()) warn("the shim did not answer and was killed; containers go on");
+    });
+    await this.#repairNetwork();
+  }
+
+  async close(): Promise<void> {
+    for (const sandbox of this.#sandboxes.values()) sandbox.disconnect();
+    this.#sandboxes.clear();
+    this.#listeners.clear();
+    this.#usage?.close();
+    this.#usage = undefined;
+    this.#host = undefined;
+    this.#cancelRepair?.();
+    this.#cancelRepair = undefined;
+    this.#cancelShimCheck?.();
+  }
+
+  async version() {
+    const mounts = { imageMounts: true, recursiveReadOnlyMounts: true };
+    const users = { userNamespaces: true, supplementalGroupsPolicy: true };
+    return { runtimeName: "kubun", runtimeVersion, podCgroups: true, ...mounts, ...users };
+  }
+
+  async runSandbox(config: SandboxConfig): Promise<string> {
+    requireOrdinaryHandler(config, this.name);
+    const host = this.#started();
+    const key = `${config.podUid}/${config.attempt}`;
+    return this.#locks.run(key, async () => {
+      const existing = this.#findSandbox(config);
+      if (existing) return existing.id;
+      return this.#starts.run(() => this.#makeSandbox(host, config));
+    });
+  }
+
+  async #makeSandbox(host: SandboxHost, config: SandboxConfig): Promise<string> {
+    const hostId = config.hostUsers ? {} : { hostId: this.#nextHostId() };
+    const createdAtMs = this.#world.clock.now();
+    const sandbox = new Sandbox(host, newSandboxRecord({ id: this.#newId(), createdAtMs, config, ...hostId }));
+    try {
+      const pid = await sandbox.create();
+      const { ips } = config.hostNetwork ? { ips: [] } : await this.#attach(sandbox, pid);
+      this.#sandboxes.set(sandbox.id, sandbox);
+      if (!(await sandbox.connect())) throw new RuntimeError("CreateFailed", "the sandbox has ended");
+      sandbox.complete({ ips, pausePid: pid });
+      return sandbox.id;
+    } catch (error) {
+      this.#sandboxes.delete(sandbox.id);
+      await this.#discard(sandbox);
+      if (error instanceof RuntimeError) throw error;
+      throw new RuntimeError("CreateFailed", `failed to create sandbox: ${(error as Error).message}`, error);
+    }
+  }
+
+  #nextHostId(): number {
+    const taken = [...this.#sandboxes.values()].flatMap(({ record }) => record.hostId ?? []);
+    this.#lastHostId = nextHostId(new Set(taken), this.#lastHostId);
+    if (this.#lastHostId === undefined) throw new RuntimeError("CreateFailed", "no user ids are left for sandboxes");
+    return this.#lastHostId;
+  }
+
+  async stopSandbox(sandboxId: string): Promise<void> {
+    await this.#locks.run(sandboxId, () => this.#stopSandbox(sandboxId));
+  }
+
+  async updateSandboxResources(sandboxId: string, resources: CgroupResources): Promise<void> {
+    this.#sandbox(sandboxId).updateResources(resources);
+  }
+
+  fenceClockMs(): number {
+    return bootTimeMs();
+  }
+
+  async extendFence(sandboxId: string, untilMs: number): Promise<void> {
+    await this.#sandbox(sandboxId).client.call({ type: "fence", untilMs });
+  }
+
+  async removeSandbox(sandboxId: string): Promise<void> {
+    await this.#locks.run(sandboxId, async () => {
+      const sandbox = this.#sandboxes.get(sandboxId);
+      if (!sandbox) return;
+      await this.#stopSandbox(sandboxId);
+      this.#sandboxes.delete(sandboxId);
+      await sandbox.dispose();
+      this.images.collect();
+      this.#changed(sandboxId);
+    });
+  }
+
+  async listSandboxes(): Promise<readonly SandboxStatus[]> {
+    return [...this.#sandboxes.values()].map((sandbox) => sandbox.status());
+  }
+
+  async createContainer(sandboxId: string, config: ContainerConfig): Promise<string> {
+    return this.#locks.run(sandboxId, async () => {
+      const profile = await readSeccompProfile(config.security);
+      const host = this.#started();
+      const sandbox = this.#sandbox(sandboxId);
+      const existing = [...sandbox.containers.values()].find(
+        ({ record }) => record.config.name === config.name && record.config.attempt === config.attempt,
+      );
+      if (existing) return existing.record.id;
+      if (!sandbox.live) throw new RuntimeError("NotRunning", `sandbox ${sandboxId} is not ready`);
+      const image = this.#image(config.image);
+      const record: ContainerRecord = {
+        version: recordVersion,
+        id: this.#newId(),
+        sandboxId,
+        createdAtMs: this.#world.clock.now(),
+        config,
+        imageId: image.repoDigests[0] ?? image.id,
+        layers: layersOf(image),
+        imageMounts: config.imageMounts?.map((each) =>
+          resolveImageMount(host, each, layersOf(this.#image(each.image))),
+        ),
+        rootChanges: rootChangesOf(host, image),
+        process: resolveProcess({
+          config,
+          image: image.process,
+          hostname: sandbox.hostname,
+          passwd: this.images.readFile(image, "etc/passwd"),
+          group: this.images.readFile(image, "etc/group"),
+          ...(profile === undefined
+            ? {}
+            : { seccompProfile: { text: profile, architecture: architecture(), kernel: release() } }),
+        }),
+        stopSignal: resolveStopSignal(config, image.process),
+      };
+      const own = containerPath(host, record.id);
+      for (const name of ["", "upper", "work", "root"])
+        mkdirSync(join(own, name), { mode: name === "" ? 0o700 : 0o755 });
+      writeJson(containerRecordPath(host, record.id), record);
+      sandbox.containers.set(record.id, { record, state: createdState });
+      this.#changed(sandboxId);
+      return record.id;
+    });
+  }
+
+  async startContainer(containerId: string): Promise<void> {
+    const { sandbox, entry } = this.#container(containerId);
+    if (entry.state.state !== "created") return;
+    // `listContainers` shows the new state, also after a failed start.
+    const reported = () => sandbox.until(() => entry.state.state !== "created" || !sandbox.live);
+    try {
+      await sandbox.client.call({ type: "start", containerId });
+    } catch (error) {
+      if (error instanceof RuntimeError) await reported();
+      throw error;
+    }
+    await reported();
+  }
+
+  async updateContainerResources(containerId: string, resources: CgroupResources): Promise<void> {
+    this.#running(containerId).sandbox.updateContainerResources(containerId, resources);
+  }
+
+  async stopContainer(containerId: string, graceSeconds: number): Promise<void> {
+    const found = this.#findContainer(containerId);
+    if (!found) return;
+    const { sandbox, entry } = found;
+    const ended = () => entry.state.state !== "running" || !sandbox.live;
+    const killAtMs = performance.now() + graceSeconds * 1000;
+    while (!ended()) {
+      const { reconnects } = sandbox;
+      const graceMs = Math.max(0, Math.ceil(killAtMs - performance.now()));
+      try {
+        await sandbox.client.call({ type: "stop", containerId, graceMs });
+      } catch (error) {
+        // The sandbox is ending, and the container with it.
+        if (!(error instanceof RuntimeError) || error.type !== "NotRunning") throw error;
+      }
+      await sandbox.until(() => ended() || sandbox.reconnects !== reconnects);
+    }
+  }
+
+  async removeContainer(containerId: string): Promise<void> {
+    const sandboxId = this.#findContainer(containerId)?.sandbox.id;
+    if (sandboxId === undefined) return;
+    await this.stopContainer(containerId, 0);
+    await this.#locks.run(sandboxId, async () => {
+      const found = this.#findContainer(containerId);
+      if (!found) return;
+      const { sandbox } = found;
+      sandbox.containers.delete(containerId);
+      if (sandbox.live) await sandbox.client.call({ type: "forget", containerId }).catch(ignoreRuntimeError);
+      await sandbox.disposeContainer(containerId);
+      for (const path of logFiles(sandbox, found.entry)) await rm(path, { force: true });
+      this.images.collect();
+      this.#changed(sandboxId);
+    });
+  }
+
+  async listContainers(): Promise<readonly ContainerStatus[]> {
+    return [...this.#sandboxes.values()].flatMap((sandbox) => [...sandbox.containers.values()].map(containerStatus));
+  }
+
+  async nodeStats(directory: string): Promise<NodeStats> {
+    return readNodeStats({ nodeFs: directory, imageFs: this.#paths.directory });
+  }
+
+  async containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace> {
+    const { sandbox, entry } = this.#container(containerId);
+    const layer = await measureDiskUsage(join(containerPath(this.#paths, containerId), "upper"), options);
+    return { layer, logs: await measureLog(logFiles(sandbox, entry), options) };
+  }
+
+  async exec(containerId: string, options: ExecOptions): Promise<ProcessSession> {
+    const { sandbox } = this.#running(containerId);
+    return sandbox.client.exec(containerId, options);
+  }
+
+  async attach(
+    containerId: string,
+    options: { readonly stdin: boolean; readonly tty: boolean },
+  ): Promise<ProcessSession> {
+    const { sandbox } = this.#running(containerId);
+    return sandbox.client.attach(containerId, { stdin: options.stdin });
+  }
+
+  async dial(sandboxId: string, port: number): Promise<ByteStream> {
+    return this.#sandbox(sandboxId).client.dial(port);
+  }
+
+  async *readLog(containerId: string, options: LogOptions): AsyncIterable<LogRecord> {
+    const { sandbox, entry } = this.#container(containerId);
+    const path = logPath(sandbox, entry);
+    yield* readCriLog({
+      ...options,
+      path,
+      isEnded: () => entry.state.state === "exited" || !sandbox.containers.has(containerId),
+      onChange: (listener) =>
+        this.onChange((sandboxId) => {
+          if (sandboxId === sandbox.id) listener();
+        }),
+    });
+  }
+
+  async usage(): Promise<readonly SandboxUsage[]> {
+    const { cgroupRoot, cgroups } = this.#started();
+    this.#usage ??= new UsageReader(cgroups, () => this.#world.clock.now());
+    return this.#usage.read(
+      [...this.#sandboxes.values()]
+        .filter(({ live }) => live)
+        .map(({ id, record: { config }, containers }) => ({
+          sandboxId: id,
+          cgroup: sandboxCgroup(cgroupRoot, config),
+          device: config.hostNetwork ? undefined : this.#network.deviceOf(id),
+          containers: new Map(
+            [...containers.values()]
+              .filter(({ state }) => state.state === "running")
+              .map(({ record }) => [record.id, containerCgroup(cgroupRoot, config, record.id)]),
+          ),
+        })),
+    );
+  }
+
+  onChange(listener: (sandboxId: string) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  // Adoption.
+
+  async #adopt(host: SandboxHost): Promise<void> {
+    const containers = new Map<string, ContainerEntry[]>();
+    for (const id of readdirSync(containersPath(host))) {
+      const record = readJson<ContainerRecord>(containerRecordPath(host, id));
+      refuseNewerFormat("containerRecord", containerRecordPath(host, id), record?.version);
+      if (!record) {
+        rmSync(containerPath(host, id), { recursive: true, force: true });
+        continue;
+      }
+      const state = readJson<ContainerState>(containerStatePath(host, id)) ?? createdState;
+      containers.set(record.sandboxId, [...(containers.get(record.sandboxId) ?? []), { record, state }]);
+    }
+    await Promise.all(readdirSync(sandboxesPath(host)).map((id) => this.#adoptSandbox(host, id, containers)));
+    for (const id of containers.keys()) {
+      if (this.#sandboxes.has(id)) continue;
+      for (const { record } of containers.get(id) ?? [])
+        rmSync(containerPath(host, record.id), { recursive: true, force: true });
+    }
+  }
+
+  async #adoptSandbox(host: SandboxHost, id: string, containers: ReadonlyMap<string, ContainerEntry[]>): Promise<void> {
+    const record = readJson<SandboxRecord>(sandboxRecordPath(host, id));
+    refuseNewerFormat("containerRecord", sandboxRecordPath(host, id), record?.version);
+    if (!record) return rmSync(sandboxPath(host, id), { recursive: true, force: true });
+    const sandbox = new Sandbox(host, record);
+    for (const entry of containers.get(id) ?? []) sandbox.containers.set(entry.record.id, entry);
+    if (!record.ready) {
+      this.#world.log.info("cleaning up a sandbox that was never finished", { sandboxId: id });
+      await sandbox.end();
+      return sandbox.dispose();
+    }
+    this.#sandboxes.set(id, sandbox);
+    if (record.stopped || !(await sandbox.connect())) sandbox.bury();
+  }
+
+  // Helpers.
+
+  async #attach(sandbox: Sandbox, pid: number): Promise<{ readonly ips: readonly string[] }> {
+    const { portMappings } = sandbox.record.config;
+    return this.#network.attach({ sandboxId: sandbox.id, netnsPath: `/proc/${pid}/ns/net`, portMappings });
+  }
+
+  /** Repairs the pods' network now and periodically: firewalls and administrators remove devices, routes and rules. */
+  async #repairNetwork(): Promise<void> {
+    try {
+      for (const sandboxId of await this.#network.check()) {
+        await this.#locks.run(sandboxId, () => this.#rewire(sandboxId));
+      }
+    } catch (error) {
+      this.#world.log.warn("cannot repair the pod network", { error });
+    }
+    if (this.#host) this.#cancelRepair = this.#world.clock.after(repairIntervalMs, () => void this.#repairNetwork());
+  }
+
+  async #rewire(sandboxId: string): Promise<void> {
+    const sandbox = this.#sandboxes.get(sandboxId);
+    const pid = sandbox?.record.pausePid ?? sandbox?.record.shimPid;
+    if (!sandbox?.live || sandbox.record.stopped || pid === undefined) return;
+    this.#world.log.warn("a pod's network device is gone; making it anew", { sandboxId });
+    await this.#attach(sandbox, pid);
+  }
+
+  async #stopSandbox(sandboxId: string): Promise<void> {
+    const sandbox = this.#sandboxes.get(sandboxId);
+    if (!sandbox || (sandbox.record.stopped && !sandbox.live)) return;
+    await sandbox.end();
+    await this.#network.detach(sandboxId);
+    sandbox.markStopped();
+  }
+
+  async #discard(sandbox: Sandbox): Promise<void> {
+    await sandbox.end();
+    await this.#network.detach(sandbox.id);
+    await sandbox.dispose();
+  }
+
+  #findSandbox(config: SandboxConfig): Sandbox | undefined {
+    return [...this.#sandboxes.values()].find(
+      ({ record }) => record.config.podUid === config.podUid && record.config.attempt === config.attempt,
+    );
+  }
+
+  #sandbox(sandboxId: string): Sandbox {
+    const sandbox = this.#sandboxes.get(sandboxId);
+    if (!sandbox) throw new RuntimeError("NotFound", `sandbox ${sandboxId} not found`);
+    return sandbox;
+  }
+
+  #image(reference: string) {
+    const image = this.images.find(reference);
+    if (!image) throw new RuntimeError("ImageNotFound", `image "${reference}" not found`);
+    return image;
+  }
+
+  #findContainer(containerId: string) {
+    for (const sandbox of this.#sandboxes.values()) {
+      const entry = sandbox.containers.get(containerId);
+      if (entry) return { sandbox, entry };
+    }
+    return undefined;
+  }
+
+  #container(containerId: string) {
+    const found = this.#findContainer(containerId);
+    if (!found) throw new RuntimeError("NotFound", `container ${containerId} not found`);
+    return found;
+  }
+
+  #running(containerId: string) {
+    const found = this.#container(containerId);
+    if (found.entry.state.state !== "running") {
+      throw new RuntimeError("NotRunning", `container ${containerId} is not running`);
+    }
+    return found;
+  }
+
+  #started(): SandboxHost {
+    if (!this.#host) throw new RuntimeError("Unsupported", "the runtime is not started");
+    return this.#host;
+  }
+
+  #changed(sandboxId: string): void {
+    for (const listener of this.#listeners) listener(sandboxId);
+  }
+
+  #layersInUse(): ReadonlySet<number> {
+    const entries = [...this.#sandboxes.values()].flatMap((sandbox) => [...sandbox.containers.values()]);
+    const users = entries.flatMap(({ record }) => [record, ...(record.imageMounts ?? [])]);
+    return new Set(users.flatMap(({ layers }) => layers.map(Number)));
+  }
+
+  #newId(): string {
+    return Buffer.from(this.#world.random.bytes(32)).toString("hex");
+  }
+}
+
+const logPath = (sandbox: Sandbox, { record }: ContainerEntry): string =>
+  join(sandbox.record.config.logDirectory, record.config.logPath);
+
+/** The container's log and the rotated files of it. */
+function logFiles(sandbox: Sandbox, entry: ContainerEntry): readonly string[] {
+  return entry.record.config.logPath ? logFilesOf(logPath(sandbox, entry)) : [];
+}
+
+function containerStatus({ record, state }: ContainerEntry): ContainerStatus {
+  const { config } = record;
+  return {
+    id: record.id,
+    sandboxId: record.sandboxId,
+    name: config.name,
+    attempt: config.attempt,
+    state: state.state,
+    createdAtMs: record.createdAtMs,
+    startedAtMs: state.startedAtMs,
+    finishedAtMs: state.finishedAtMs,
+    exitCode: state.exitCode,
+    signal: state.signal,
+    reason: state.reason,
+    message: state.message,
+    image: config.image,
+    imageId: record.imageId,
+    user: record.process.user,
+    labels: config.labels,
+    annotations: config.annotations,
+  };
+}
+
+function ignoreRuntimeError(error: unknown): void {
+  if (!(error instanceof RuntimeError)) throw error;
+}

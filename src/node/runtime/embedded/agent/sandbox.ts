@@ -1,0 +1,324 @@
+/** One sandbox as the agent sees it: its connection to the shim, its record, the states of its containers. */
+import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { isAlive, type ProcessIdentity, removeTree, signalProcess, unmount } from "#lib/linux/io.ts";
+import { signals } from "#lib/linux/index.ts";
+import { type CgroupResources, type DnsConfig, RuntimeError, type SandboxStatus } from "../../types.ts";
+import { mountShm } from "./agent-binary.ts";
+import {
+  type CgroupLayout,
+  createCgroup,
+  destroyCgroup,
+  removeCgroupUpwards,
+  signalCgroup,
+  updateCgroup,
+  updatePodCgroup,
+} from "../cgroup.ts";
+import { readJson, type StateFiles, writeJson } from "../files.ts";
+import { unknownExit } from "../exit-status.ts";
+import type { ShimSupervisor } from "./shim-supervisor.ts";
+import { ShimClient } from "./shim-client.ts";
+import {
+  containerCgroup,
+  type ContainerRecord,
+  containerPath,
+  type ContainerState,
+  containerStatePath,
+  createdState,
+  type Paths,
+  pauseRecordPath,
+  recordVersion,
+  sandboxCgroup,
+  sandboxPath,
+  type SandboxRecord,
+  sandboxRecordPath,
+  type ShimConfig,
+  shimConfigPath,
+  shimSocketPath,
+  shmPath,
+} from "../records.ts";
+
+export interface SandboxHost extends Paths {
+  readonly cgroupRoot: string;
+  readonly cgroups: CgroupLayout;
+  /** Absent: no shim may be started. */
+  readonly shim?: ShimSupervisor;
+  readonly logSizeMax: number;
+  readonly logFilesMax: number;
+  readonly now: () => number;
+  readonly stateFiles: StateFiles;
+  readonly warn: (message: string) => void;
+  readonly changed: (sandboxId: string) => void;
+}
+
+export interface ContainerEntry {
+  readonly record: ContainerRecord;
+  state: ContainerState;
+}
+
+/** Pause between attempts to start a shim, e.g. while the machine has no memory left. */
+const reconnectMs = 1_000;
+
+export class Sandbox {
+  readonly client: ShimClient;
+  readonly containers = new Map<string, ContainerEntry>();
+  record: SandboxRecord;
+  /** How often the sandbox has got a new shim. Timers of `stop` requests are lost then. */
+  reconnects = 0;
+  readonly #host: SandboxHost;
+  readonly #waiting = new Set<() => void>();
+  #unwatch: (() => void) | undefined;
+
+  constructor(host: SandboxHost, record: SandboxRecord) {
+    this.#host = host;
+    this.record = record;
+    this.client = new ShimClient(shimSocketPath(host, record.id), () => this.#revive());
+  }
+
+  get id(): string {
+    return this.record.id;
+  }
+
+  /** Whether the sandbox runs. It does so also while its shim is being replaced. */
+  get live(): boolean {
+    return this.#unwatch !== undefined;
+  }
+
+  status(): SandboxStatus {
+    const { id, config, createdAtMs, ips } = this.record;
+    return {
+      id,
+      podNamespace: config.podNamespace,
+      podName: config.podName,
+      podUid: config.podUid,
+      attempt: config.attempt,
+      state: this.live && !this.record.stopped ? "ready" : "notReady",
+      createdAtMs,
+      ips,
+      labels: config.labels,
+      annotations: config.annotations,
+    };
+  }
+
+  /** Files, control group, /dev/shm and the namespaces. Resolves with the pid of the pause process. */
+  async create(): Promise<number> {
+    const host = this.#host;
+    const { id, config } = this.record;
+    const own = sandboxPath(host, id);
+    mkdirSync(own, { recursive: true, mode: 0o700 });
+    mkdirSync(config.logDirectory, { recursive: true, mode: 0o755 });
+    writeJson(sandboxRecordPath(host, id), this.record);
+    const shim: ShimConfig = {
+      sandboxId: id,
+      directory: host.directory,
+      runDirectory: host.runDirectory,
+      cgroupRoot: host.cgroupRoot,
+      logSizeMax: host.logSizeMax,
+      logFilesMax: host.logFilesMax,
+    };
+    writeJson(shimConfigPath(host, id), shim);
+    writeFileSync(join(own, "hostname"), `${this.hostname}\n`);
+    writeResolvConf(join(own, "resolv.conf"), config.dns);
+    createCgroup(host.cgroups, sandboxCgroup(host.cgroupRoot, config), { pidsLimit: config.pidsLimit });
+    if (config.resources) this.updateResources(config.resources);
+    if (!config.hostIpc) {
+      mkdirSync(shmPath(host, id), { recursive: true });
+      mountShm(shmPath(host, id));
+    }
+    await host.shim?.call({ type: "create", sandboxId: id });
+    const pause = this.#pause();
+    if (!pause) throw new RuntimeError("CreateFailed", "the sandbox's pause process has ended");
+    return pause.pid;
+  }
+
+  updateResources(resources: CgroupResources): void {
+    const { cgroups, cgroupRoot } = this.#host;
+    updatePodCgroup(cgroups, sandboxCgroup(cgroupRoot, this.record.config), resources);
+  }
+
+  updateContainerResources(containerId: string, resources: CgroupResources): void {
+    const { cgroups, cgroupRoot } = this.#host;
+    updateCgroup(cgroups, containerCgroup(cgroupRoot, this.record.config, containerId), resources);
+  }
+
+  /** Subscribes to the states of the containers. False when the sandbox has ended. Rejects when no shim can be started. */
+  async connect(): Promise<boolean> {
+    const unwatch = await this.#watch();
+    this.#unwatch = unwatch;
+    return unwatch !== undefined;
+  }
+
+  /** Disconnects from the shim, which goes on. */
+  disconnect(): void {
+    this.#unwatch?.();
+    this.#unwatch = undefined;
+    this.#wake();
+  }
+
+  /** Throws when the disk is full: an agent that restarts removes sandboxes whose record is not complete. */
+  complete(change: Pick<SandboxRecord, "ips" | "pausePid">): void {
+    this.record = { ...this.record, ...change, ready: true };
+    writeJson(sandboxRecordPath(this.#host, this.id), this.record);
+    this.#host.changed(this.id);
+  }
+
+  markStopped(): void {
+    this.record = { ...this.record, stopped: true };
+    this.#host.stateFiles.write(sandboxRecordPath(this.#host, this.id), this.record);
+    this.#host.changed(this.id);
+  }
+
+  /** Ends every process of the sandbox. Idempotent. */
+  async end(): Promise<void> {
+    if (this.live || existsSync(shimSocketPath(this.#host, this.id))) {
+      try {
+        await this.client.call({ type: "shutdown" });
+      } catch (error) {
+        // The sandbox has ended by itself. Processes that are left are found by their control group.
+        if (!(error instanceof RuntimeError)) throw error;
+      }
+      // The shim tells how the containers ended. On a full disk there is no record of it.
+      await this.until(() => this.#unwatch === undefined);
+    }
+    this.bury();
+  }
+
+  /** Reads the last states that the shim recorded, and kills the processes that are left. */
+  bury(): void {
+    const host = this.#host;
+    const { config } = this.record;
+    signalProcess(this.#pause());
+    for (const [containerId, entry] of this.containers) {
+      const group = containerCgroup(host.cgroupRoot, config, containerId);
+      while (signalCgroup(host.cgroups, group, signals.SIGKILL) > 0);
+      const path = containerStatePath(host, containerId);
+      const recorded = readJson<ContainerState>(path);
+      if (entry.state.state !== "exited") entry.state = recorded ?? createdState;
+      if (entry.state.state === "running") {
+        const finishedAtMs = Math.floor(host.now());
+        entry.state = { ...entry.state, state: "exited", pid: 0, finishedAtMs, ...unknownExit };
+      }
+      const isRecorded = recorded?.state === entry.state.state;
+      if (!isRecorded && entry.state.state === "exited") host.stateFiles.write(path, entry.state);
+    }
+    this.#wake();
+    host.changed(this.id);
+  }
+
+  /** Files, mounts and groups. The processes must be gone. */
+  async dispose(): Promise<void> {
+    const host = this.#host;
+    const { config, id } = this.record;
+    for (const containerId of this.containers.keys()) await this.disposeContainer(containerId);
+    this.containers.clear();
+    removeCgroupUpwards(host.cgroups, sandboxCgroup(host.cgroupRoot, config), "");
+    unmount(shmPath(host, id));
+    rmSync(shmPath(host, id), { recursive: true, force: true });
+    rmSync(shimSocketPath(host, id), { force: true });
+    await rm(sandboxPath(host, id), { recursive: true, force: true });
+  }
+
+  /** With the network of the node, a pod has its name, too. */
+  get hostname(): string {
+    const { config } = this.record;
+    return config.hostNetwork ? hostname() : config.hostname;
+  }
+
+  /** The group goes first: after a crash, only the files tell that it exists. */
+  async disposeContainer(containerId: string): Promise<void> {
+    const host = this.#host;
+    await destroyCgroup(host.cgroups, containerCgroup(host.cgroupRoot, this.record.config, containerId));
+    await removeTree(containerPath(host, containerId));
+  }
+
+  /** Resolves when the condition holds. The condition is checked at every change of a container. */
+  async until(condition: () => boolean): Promise<void> {
+    while (!condition()) await new Promise<void>((resolve) => this.#waiting.add(resolve));
+  }
+
+  #changed(containerId: string, state: ContainerState): void {
+    const entry = this.containers.get(containerId);
+    // On a full disk, a new shim does not know of an exit that the old one has reported.
+    if (!entry || entry.state.state === "exited") return;
+    entry.state = state;
+    this.#wake();
+    this.#host.changed(this.id);
+  }
+
+  async #watch(): Promise<(() => void) | undefined> {
+    try {
+      return await this.client.watch(
+        (containerId, state) => this.#changed(containerId, state),
+        () => void this.#reconnect(),
+      );
+    } catch (error) {
+      if (error instanceof RuntimeError) return undefined;
+      throw error;
+    }
+  }
+
+  /** The connection has closed, because either the shim or the sandbox has ended. */
+  async #reconnect(): Promise<void> {
+    // Lets `connect` finish, if the connection closed at once.
+    await Bun.sleep(0);
+    while (this.live) {
+      try {
+        const unwatch = await this.#watch();
+        if (!this.live) return unwatch?.();
+        this.#unwatch = unwatch;
+        this.reconnects++;
+        return unwatch ? this.#wake() : this.bury();
+      } catch (error) {
+        this.#host.warn(`cannot reach sandbox ${this.id}, whose containers go on: ${String(error)}`);
+        await Bun.sleep(reconnectMs);
+      }
+    }
+  }
+
+  /** Has a shim take over the sandbox. False when the sandbox has ended. */
+  async #revive(): Promise<boolean> {
+    const { shim } = this.#host;
+    if (!shim || !this.#pause()) return false;
+    try {
+      await shim.call({ type: "adopt", sandboxId: this.id, containerIds: [...this.containers.keys()] });
+      return true;
+    } catch (error) {
+      if (!(error instanceof RuntimeError)) throw error;
+      if (this.#pause()) this.#host.warn(`the shim cannot adopt sandbox ${this.id}: ${error.message}`);
+      return false;
+    }
+  }
+
+  /** Undefined when it has ended, and for sandboxes that have a shim of their own. */
+  #pause(): ProcessIdentity | undefined {
+    const identity = readJson<ProcessIdentity>(pauseRecordPath(this.#host, this.id));
+    return isAlive(identity) ? identity : undefined;
+  }
+
+  #wake(): void {
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const resolve of waiting) resolve();
+  }
+}
+
+/** The host's settings, for a pod that has none of its own. */
+function writeResolvConf(path: string, dns: DnsConfig): void {
+  const { servers, searches, options } = dns;
+  if (servers.length + searches.length + options.length === 0 && existsSync("/etc/resolv.conf")) {
+    copyFileSync("/etc/resolv.conf", path);
+    return;
+  }
+  const lines = [
+    ...(searches.length > 0 ? [`search ${searches.join(" ")}`] : []),
+    ...servers.map((server) => `nameserver ${server}`),
+    ...(options.length > 0 ? [`options ${options.join(" ")}`] : []),
+  ];
+  writeFileSync(path, lines.map((line) => `${line}\n`).join(""), { mode: 0o644 });
+}
+
+export function newSandboxRecord(made: Pick<SandboxRecord, "id" | "createdAtMs" | "config" | "hostId">): SandboxRecord {
+  return { version: recordVersion, ...made, ready: false, stopped: false, ips: [] };
+}

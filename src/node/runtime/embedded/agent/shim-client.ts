@@ -1,0 +1,214 @@
+/** The agent's side of the shim's socket. */
+import { type ByteStream, type ExecOptions, type ProcessSession, RuntimeError } from "../../types.ts";
+import { type Connection, connectShim } from "../connection.ts";
+import {
+  type ControlRequest,
+  type ExitEvent,
+  type ShimAnswer,
+  type ShimRequest,
+  type StateEvent,
+  streams,
+} from "../protocol.ts";
+import type { ContainerState } from "../records.ts";
+
+/** The shim has ended before its answer. The request may or may not have been done. */
+export class ConnectionLost extends RuntimeError {
+  constructor(cause: unknown) {
+    super("NotRunning", "the connection to the shim was lost", cause);
+  }
+}
+
+/** Sends the request and resolves when the shim says ok. After an error the connection is closed. */
+export async function ask(connection: Connection, request: ShimRequest | ControlRequest): Promise<void> {
+  connection.sendMessage(request);
+  let answer: ShimAnswer;
+  try {
+    answer = (await connection.nextMessage()) as ShimAnswer;
+  } catch (error) {
+    throw new ConnectionLost(error);
+  }
+  if (answer.type === "ok") return;
+  connection.end();
+  throw new RuntimeError(answer.errorType, answer.message);
+}
+
+/** Speaks to the socket of one sandbox. */
+export class ShimClient {
+  readonly #path: string;
+  readonly #revive: () => Promise<boolean>;
+
+  /** `revive` is called when no shim listens. It gets one to do so, or resolves with false if the sandbox has ended. */
+  constructor(socketPath: string, revive: () => Promise<boolean>) {
+    this.#path = socketPath;
+    this.#revive = revive;
+  }
+
+  /** Resolves when a shim says ok. If the shim ends first, the next one gets the request. */
+  async call(request: ShimRequest): Promise<void> {
+    for (;;) {
+      try {
+        return (await this.#open(request)).end();
+      } catch (error) {
+        if (!(error instanceof ConnectionLost)) throw error;
+      }
+    }
+  }
+
+  /**
+   * Follows the states of all containers. Resolves when connected; rejects when the sandbox has ended. `lost` is called once
+   * if the shim or the sandbox ends.
+   */
+  async watch(changed: (containerId: string, state: ContainerState) => void, lost: () => void): Promise<() => void> {
+    const connection = await this.#connect();
+    let ended = false;
+    connection.handle({
+      message: (message) => {
+        const event = message as StateEvent;
+        changed(event.containerId, event.state);
+      },
+      close: () => {
+        if (!ended) lost();
+      },
+    });
+    connection.sendMessage({ type: "watch" } satisfies ShimRequest);
+    return () => {
+      ended = true;
+      connection.end();
+    };
+  }
+
+  async exec(containerId: string, options: ExecOptions): Promise<ProcessSession> {
+    const { command, tty, stdin } = options;
+    const connection = await this.#open({ type: "exec", containerId, command, tty, stdin });
+    return createSession(connection, stdin);
+  }
+
+  async attach(containerId: string, options: { readonly stdin: boolean }): Promise<ProcessSession> {
+    const connection = await this.#open({ type: "attach", containerId, stdin: options.stdin });
+    return createSession(connection, options.stdin);
+  }
+
+  async dial(port: number): Promise<ByteStream> {
+    const connection = await this.#open({ type: "dial", port });
+    const incoming = new IncomingStream(connection, streams.stdout);
+    connection.handle({
+      data: (_, bytes) => incoming.push(bytes),
+      end: () => incoming.end(),
+      close: () => incoming.end(),
+    });
+    const writable = new WritableStream<Uint8Array>({
+      write: (bytes) => connection.send(streams.stdin, bytes),
+      close: () => connection.sendEnd(streams.stdin),
+      abort: () => connection.end(),
+    });
+    return { readable: incoming.readable(() => connection.end()), writable };
+  }
+
+  async #connect(): Promise<Connection> {
+    for (;;) {
+      try {
+        return await connectShim(this.#path);
+      } catch (error) {
+        if (!(await this.#revive())) throw new RuntimeError("NotRunning", "the sandbox is not running", error);
+      }
+    }
+  }
+
+  async #open(request: ShimRequest): Promise<Connection> {
+    const connection = await this.#connect();
+    await ask(connection, request);
+    return connection;
+  }
+}
+
+/** Exit code of a process whose shim has ended. */
+const exitCodeLost = 137;
+
+function createSession(connection: Connection, stdin: boolean): ProcessSession {
+  const outputs = [streams.stdout, streams.stderr].map((stream) => new IncomingStream(connection, stream));
+  const output = (stream: number) => (stream === streams.stderr ? outputs[1]! : outputs[0]!);
+  let gone = false;
+  const exited = new Promise<number>((resolve) => {
+    connection.handle({
+      message: (message) => {
+        gone = true;
+        resolve((message as ExitEvent).exitCode);
+        for (const stream of outputs) stream.end();
+      },
+      data: (stream, bytes) => output(stream).push(bytes),
+      end: (stream) => output(stream).end(),
+      close: () => {
+        gone = true;
+        resolve(exitCodeLost);
+        for (const stream of outputs) stream.end();
+      },
+    });
+  });
+  let stdinOpen = stdin;
+  return {
+    async writeStdin(bytes) {
+      if (gone) throw new RuntimeError("NotRunning", "the process is gone");
+      if (!stdinOpen) throw new RuntimeError("Unsupported", "stdin is not open");
+      // The caller may reuse its buffer at once.
+      if (bytes.byteLength > 0) await connection.send(streams.stdin, bytes);
+    },
+    closeStdin() {
+      if (!stdinOpen) return;
+      stdinOpen = false;
+      connection.sendEnd(streams.stdin);
+    },
+    stdout: outputs[0]!.readable(),
+    stderr: outputs[1]!.readable(),
+    resize: (size) => connection.sendResize(size),
+    exited,
+    close: () => connection.end(),
+  };
+}
+
+/** Acknowledges the bytes that the consumer has read, so that a slow consumer slows the process down. */
+class IncomingStream {
+  readonly #connection: Connection;
+  readonly #stream: number;
+  readonly #queue: Uint8Array[] = [];
+  #ended = false;
+  #wake: (() => void) | undefined;
+
+  constructor(connection: Connection, stream: number) {
+    this.#connection = connection;
+    this.#stream = stream;
+  }
+
+  push(bytes: Uint8Array): void {
+    if (this.#ended) return;
+    this.#queue.push(bytes);
+    this.#wake?.();
+  }
+
+  end(): void {
+    this.#ended = true;
+    this.#wake?.();
+  }
+
+  readable(cancelled?: () => void): ReadableStream<Uint8Array> {
+    return new ReadableStream<Uint8Array>(
+      {
+        pull: async (controller) => {
+          while (this.#queue.length === 0 && !this.#ended) {
+            await new Promise<void>((resolve) => (this.#wake = resolve));
+          }
+          const bytes = this.#queue.shift();
+          if (!bytes) return controller.close();
+          controller.enqueue(bytes);
+          this.#connection.acknowledge(this.#stream, bytes.byteLength);
+        },
+        cancel: () => {
+          // The stream has no reader. The bytes are acknowledged at once, so that the process does not block.
+          for (const bytes of this.#queue.splice(0)) this.#connection.acknowledge(this.#stream, bytes.byteLength);
+          this.push = (bytes) => this.#connection.acknowledge(this.#stream, bytes.byteLength);
+          cancelled?.();
+        },
+      },
+      { highWaterMark: 0 },
+    );
+  }
+}

@@ -1,0 +1,327 @@
+/** All pods of a node share one shim. None of them may depend on its life, or on how another pod uses it. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import {
+  collectLog,
+  containerConfig,
+  containerStatus,
+  Context,
+  finish,
+  followUntil,
+  rejection,
+  untilExited,
+} from "#test/conformance/runtime/contract.ts";
+import {
+  createEmbeddedHarness,
+  type EmbeddedHarness,
+  testAgentCommand,
+  testImage,
+} from "#test/conformance/runtime/embedded-harness.ts";
+import { containersObstacle } from "#test/conformance/runtime/packages.ts";
+import { until } from "#test/support/eventually.ts";
+import { identifyProcess, isAlive, mount, type ProcessIdentity, signalProcess, unmount } from "#lib/linux/io.ts";
+import { signals } from "#lib/linux/index.ts";
+import type { Runtime } from "../../index.ts";
+import {
+  type ContainerState,
+  containerStatePath,
+  monitorRecordPath,
+  type Paths,
+  pauseRecordPath,
+  shimLogPath,
+  shimRecordPath,
+  shimSocketPath,
+} from "../records.ts";
+import { readJson, writeJson } from "../files.ts";
+import { defaultRunDirectory } from "./embedded-runtime.ts";
+import { ShimSupervisor } from "./shim-supervisor.ts";
+
+const canRun = containersObstacle() === undefined;
+let embedded: EmbeddedHarness;
+let paths: Paths;
+
+beforeAll(async () => {
+  if (!canRun) return;
+  embedded = await createEmbeddedHarness();
+  paths = { directory: embedded.directory, runDirectory: defaultRunDirectory(embedded.directory) };
+});
+
+afterAll(() => embedded?.dispose());
+
+function check(title: string, body: (context: Context) => Promise<void>): void {
+  test.skipIf(!canRun)(title, async () => {
+    const context = new Context({ ...embedded, image: testImage });
+    await body(context).finally(() => context.dispose());
+    expect(readFileSync(shimLogPath(paths), "utf8")).toBe("");
+    await until(() => processesOfPods() === "");
+    const hierarchies = ["", ...readdirSync("/sys/fs/cgroup")].map((name) => join("/sys/fs/cgroup", name));
+    expect(hierarchies.filter((path) => existsSync(join(path, embedded.cgroupRoot)))).toEqual([]);
+  });
+}
+
+const shim = () => readJson<ProcessIdentity>(shimRecordPath(paths))!;
+const pidOf = (containerId: string) => readJson<ContainerState>(containerStatePath(paths, containerId))!.pid;
+const processesOfPods = () =>
+  Bun.spawnSync(["pgrep", "-f", `${paths.directory}/(containers|sandboxes)/`]).stdout.toString();
+
+async function kill(identity: ProcessIdentity | undefined): Promise<void> {
+  signalProcess(identity);
+  await until(() => !isAlive(identity));
+}
+
+/** Runs `body` while neither an agent nor a shim runs. */
+async function unattended(runtime: Runtime, body: () => Promise<void>): Promise<void> {
+  await runtime.close();
+  await kill(shim());
+  await body().finally(() => runtime.start());
+}
+
+async function type(runtime: Runtime, containerId: string, text: string, tty = false): Promise<void> {
+  const session = await runtime.attach(containerId, { stdin: true, tty });
+  await session.writeStdin(Buffer.from(text));
+  session.close();
+}
+
+describe("when the shim is killed", () => {
+  for (const [name, change] of Object.entries({
+    "a container": {},
+    "a container that shares processes": { shareProcessNamespace: true },
+    "a container with users of its own": { hostUsers: false },
+  })) {
+    check(`${name} keeps its process, input, log, sessions and exit code`, async ({ runtime, sandbox, run }) => {
+      const { id, config } = await sandbox(change);
+      const script = "echo before; read line; echo $line; echo error >&2; read line; exit 7";
+      const { containerId } = await run({ command: ["sh", "-c", script], stdin: true }, id);
+      await followUntil(runtime, containerId, (text) => text.includes("before"));
+      const before = await containerStatus(runtime, containerId);
+      await kill(shim());
+      await type(runtime, containerId, "after\n");
+      const session = await runtime.exec(containerId, { command: ["hostname"], tty: false, stdin: false });
+      expect((await finish(session)).stdout).toBe(`${config.hostname}\n`);
+      expect(await containerStatus(runtime, containerId)).toEqual(before);
+      await type(runtime, containerId, "end\n");
+      expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 7, reason: "Error" });
+      const log = await collectLog(runtime.readLog(containerId, { follow: false }));
+      expect(log.trim().split("\n").sort()).toEqual(["after", "before", "error"]);
+      await run({ name: "next", command: ["true"] }, id);
+    });
+  }
+
+  check("a terminal is not hung up", async ({ runtime, run }) => {
+    const { containerId } = await run({ command: ["sh", "-c", "read code; exit $code"], stdin: true, tty: true });
+    await kill(shim());
+    await type(runtime, containerId, "9\n", true);
+    expect((await untilExited(runtime, containerId)).exitCode).toBe(9);
+  });
+
+  check("a stop that is under way still ends the container", async ({ runtime, run }) => {
+    const script = "trap 'echo ignored' TERM; echo ready; while :; do sleep 1000 & wait; done";
+    const { containerId } = await run({ command: ["sh", "-c", script] });
+    await followUntil(runtime, containerId, (text) => text.includes("ready"));
+    const stopping = runtime.stopContainer(containerId, 2);
+    await followUntil(runtime, containerId, (text) => text.includes("ignored"));
+    await kill(shim());
+    await stopping;
+    expect((await containerStatus(runtime, containerId)).exitCode).toBe(137);
+  });
+
+  check("a container whose start was not complete is killed, and not started twice", async (context) => {
+    const { runtime, sandbox, harness } = context;
+    const [reached, open] = ["reached", "open"].map((name) => join(paths.directory, name)) as [string, string];
+    const hook = { path: "/bin/sh", args: ["sh", "-c", `touch ${reached}; until [ -e ${open} ]; do sleep 0.02; done`] };
+    const config = containerConfig(harness, "main", { hooks: [{ ...hook, env: [] }] });
+    const containerId = await runtime.createContainer((await sandbox()).id, config);
+    const starting = runtime.startContainer(containerId);
+    await until(() => existsSync(reached));
+    await kill(shim());
+    await starting.finally(() => Bun.write(open, ""));
+    expect(await containerStatus(runtime, containerId)).toMatchObject({ state: "exited", reason: "Unknown" });
+  });
+
+  check("at any moment, pods start and end, and leave nothing", async ({ runtime, sandbox, run }) => {
+    let isDone = false;
+    const live = async (index: number) => {
+      const { id } = await sandbox({ hostUsers: index % 2 === 0, shareProcessNamespace: index % 3 === 0 });
+      const { containerId } = await run({ command: ["sh", "-c", "exit 5"] }, id);
+      expect([5, 255]).toContain((await untilExited(runtime, containerId)).exitCode);
+      await runtime.removeSandbox(id);
+    };
+    const lives = Array.from({ length: 4 }, async (_, index) => {
+      while (!isDone) await live((index += 5));
+    });
+    // Each shim lives for one change longer than the one before it, so the kills meet different steps.
+    for (let changes = 1; changes <= 10; changes++) {
+      let seen = 0;
+      const unsubscribe = runtime.onChange(() => void (++seen === changes && signalProcess(shim())));
+      await Promise.race([until(() => seen >= changes), ...lives]);
+      unsubscribe();
+    }
+    isDone = true;
+    await Promise.all(lives);
+    expect(readdirSync(paths.runDirectory).filter((name) => /\.(sock|shm)$/.test(name))).toEqual([]);
+  });
+});
+
+describe("without agent and shim", () => {
+  check("the last output and the exit of a container are kept", async ({ runtime, run }) => {
+    const script = "trap 'echo last words; exit 21' TERM; echo ready; sleep 1000 & wait";
+    const { containerId } = await run({ command: ["sh", "-c", script] });
+    await followUntil(runtime, containerId, (text) => text.includes("ready"));
+    const process = identifyProcess(pidOf(containerId));
+    await unattended(runtime, async () => {
+      signalProcess(process, signals.SIGTERM);
+      await until(() => !isAlive(process));
+    });
+    expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 21, reason: "Error" });
+    expect(await collectLog(runtime.readLog(containerId, { follow: false }))).toBe("ready\nlast words\n");
+  });
+
+  check("the end of the pause process ends its containers", async ({ runtime, run }) => {
+    const { id, containerId } = await run();
+    const process = identifyProcess(pidOf(containerId));
+    await unattended(runtime, async () => {
+      await kill(readJson(pauseRecordPath(paths, id)));
+      await until(() => !isAlive(process));
+    });
+    expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 255, reason: "Unknown" });
+    expect((await runtime.listSandboxes()).map(({ state }) => state)).toEqual(["notReady"]);
+    await runtime.removeContainer(containerId);
+  });
+
+  check("a fence ends its containers", async ({ runtime, sandbox, run }) => {
+    const { id } = await sandbox({ isFenced: true });
+    // A busy machine may take longer to start a container than the fence lasts.
+    for (let attempt = 1; ; attempt++) {
+      await runtime.extendFence(id, runtime.fenceClockMs() + 400 * 2 ** attempt);
+      const started = await run({ command: ["sleep", "1000"], attempt }, id).catch(() => undefined);
+      const process = started && identifyProcess(pidOf(started.containerId));
+      if (!started || !process) continue;
+      await unattended(runtime, () => until(() => !isAlive(process)));
+      return expect(await untilExited(runtime, started.containerId)).toMatchObject({ exitCode: 137, reason: "Fenced" });
+    }
+  });
+});
+
+describe("one pod does not disturb another", () => {
+  check("a killed pause process takes its sandbox along, and says so", async ({ runtime, run }) => {
+    const victim = await run();
+    const other = await run();
+    await kill(readJson(pauseRecordPath(paths, victim.id)));
+    expect((await untilExited(runtime, victim.containerId)).exitCode).toBe(137);
+    await until(async () => (await runtime.listSandboxes()).find(({ id }) => id === victim.id)?.state === "notReady");
+    expect((await containerStatus(runtime, other.containerId)).state).toBe("running");
+  });
+
+  check("a killed monitor takes only its container along", async ({ runtime, run }) => {
+    const { id, containerId } = await run();
+    const other = await run({ name: "other" }, id);
+    const process = identifyProcess(pidOf(containerId));
+    await kill(readJson(monitorRecordPath(paths, containerId)));
+    expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 255, reason: "Unknown" });
+    await until(() => !isAlive(process));
+    expect((await containerStatus(runtime, other.containerId)).state).toBe("running");
+  });
+
+  check("groups that a privileged container has made end with it", async ({ output }) => {
+    const script = "cd /sys/fs/cgroup; cd pids 2>/dev/null; mkdir -p own/inner && echo made";
+    expect(await output({ command: ["sh", "-c", script], security: { privileged: true } })).toBe("made\n");
+  });
+
+  check("while pods flood their logs, another one starts and is heard", async ({ run, output }) => {
+    for (let index = 0; index < 3; index++) await run({ command: ["yes"] });
+    expect(await output({ command: ["echo", "heard"] })).toBe("heard\n");
+  });
+
+  check("a volume whose server does not answer delays only its own container", async (context) => {
+    if (!existsSync("/dev/fuse")) return console.log("skipped: this machine has no /dev/fuse");
+    const target = join(paths.directory, "silent");
+    mkdirSync(target);
+    const server = openSync("/dev/fuse", "r+");
+    mount({ source: "silent", target, type: "fuse", data: `fd=${server},rootmode=40000,user_id=0,group_id=0` });
+    try {
+      const { id } = await context.sandbox();
+      const mounts = [{ hostPath: target, containerPath: "/v", readOnly: false, propagation: "private" as const }];
+      const starting = rejection(context.run({ mounts }, id));
+      expect(await context.output({ command: ["echo", "heard"] })).toBe("heard\n");
+      await context.runtime.stopSandbox(id);
+      expect((await starting).type).toBe("StartFailed");
+    } finally {
+      closeSync(server);
+      unmount(target);
+    }
+  });
+
+  check("a container with a /dev of its own cannot block the shim with a FIFO", async ({ runtime, run }) => {
+    const hostPath = mkdtempSync(join(paths.directory, "dev"));
+    Bun.spawnSync(["mkfifo", join(hostPath, "pts")]);
+    const mounts = [{ hostPath, containerPath: "/dev", readOnly: false, propagation: "private" as const }];
+    const { containerId } = await run({ command: ["sleep", "1000"], mounts, security: { maskedPaths: [] } });
+    const error = await rejection(runtime.exec(containerId, { command: ["true"], tty: true, stdin: false }));
+    expect(error.message).toContain("ENOTDIR");
+  });
+
+  check("a process that a closed session has left behind keeps no file of the shim open", async ({ runtime, run }) => {
+    const { containerId } = await run();
+    const exec = (script: string) =>
+      runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
+    const session = await exec("setsid sh -c 'echo $$ > /tmp/pid; while echo more; do sleep 0.02; done' & wait");
+    await session.stdout.getReader().read();
+    session.close();
+    const hasEnded = "while grep -qs '^State:.[RSD]' /proc/$(cat /tmp/pid)/status; do sleep 0.02; done";
+    expect((await finish(await exec(hasEnded))).exitCode).toBe(0);
+  });
+
+  check("a process that is starting holds no file of another pod", async ({ runtime, run }) => {
+    const other = await run();
+    const pipe = `ls -l /proc/${pidOf(other.containerId)}/fd/1 | sed 's/.*pipe:.//; s/.$//'`;
+    const own = 'sed "s/.*\\"pid\\":\\([0-9]*\\).*/\\1/"';
+    const script = `files=$(ls -l /proc/$(${own})/fd) && ! echo "$files" | grep -e socket: -e "pipe:.$(${pipe})]"`;
+    const { containerId } = await run({ hooks: [{ path: "/bin/sh", args: ["sh", "-c", script], env: [] }] });
+    expect((await containerStatus(runtime, containerId)).state).toBe("running");
+  });
+});
+
+describe("the shim is replaced, and containers go on,", () => {
+  async function expectReplaced({ runtime, run }: Context, replace: (sandboxId: string) => Promise<void>) {
+    const { id, containerId } = await run({
+      command: ["sh", "-c", "printf half; read line; echo ' line'"],
+      stdin: true,
+    });
+    const before = shim();
+    await replace(id);
+    await type(runtime, containerId, "\n");
+    expect((await untilExited(runtime, containerId)).exitCode).toBe(0);
+    expect(isAlive(before)).toBe(false);
+    return containerId;
+  }
+
+  check("when an agent with another binary starts", async (context) => {
+    const containerId = await expectReplaced(context, async () => {
+      await context.runtime.close();
+      writeJson(shimRecordPath(paths), { ...shim(), origin: "another binary" });
+      await context.runtime.start();
+    });
+    expect(await collectLog(context.runtime.readLog(containerId, { follow: false }))).toEndWith(" line\n");
+  });
+
+  check("when it does not answer", async (context) => {
+    await expectReplaced(context, async () => {
+      const stopped = shim();
+      signalProcess(stopped, signals.SIGSTOP);
+      const supervisor = new ShimSupervisor(paths, testAgentCommand);
+      await until(() => supervisor.check());
+      await until(() => !isAlive(stopped));
+    });
+  });
+
+  check("but not for an agent like the last one, or for a deleted socket", async ({ runtime, run }) => {
+    const { id } = await run();
+    const before = shim();
+    await runtime.close();
+    rmSync(shimSocketPath(paths, id));
+    await runtime.start();
+    await run({ name: "next" }, id);
+    expect(shim()).toEqual(before);
+  });
+});

@@ -1,0 +1,134 @@
+/** Images and settings that run with containerd and runc, and that the embedded runtime must run the same way. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { copyFileSync, existsSync } from "node:fs";
+import { hostname } from "node:os";
+import { Context } from "#test/conformance/runtime/contract.ts";
+import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
+import { containersObstacle } from "#test/conformance/runtime/packages.ts";
+import { buildImage, type Bytes, fakeRegistry, serveImage, tarOf } from "#test/support/registry.ts";
+import { setExtendedAttribute } from "#lib/linux/io.ts";
+
+const canRun = containersObstacle() === undefined;
+let embedded: EmbeddedHarness;
+let base: Bytes;
+
+beforeAll(async () => {
+  if (!canRun) return;
+  embedded = await createEmbeddedHarness();
+  const directories = "mkdir -p tmp root home/app; chmod 1777 tmp; chmod 700 root; chown 7:8 home/app";
+  base = tarOf(`cp -a ${embedded.directory}/busybox-root/. .; ${directories}`);
+});
+
+afterAll(() => (canRun ? embedded.dispose() : undefined));
+
+function check(title: string, body: (context: Context) => Promise<void>): void {
+  test.skipIf(!canRun)(title, async () => {
+    const { runtime, directory } = embedded;
+    const context = new Context({ runtime, directory, image: testImage, dispose: async () => undefined });
+    try {
+      await body(context);
+    } finally {
+      await context.dispose();
+    }
+  });
+}
+
+/** Resolves with the name of an image that has these layers on top of busybox. */
+async function imageOf(layers: readonly Bytes[], config: object = {}): Promise<string> {
+  using registry = fakeRegistry(serveImage(buildImage([base, ...layers], (tar) => tar, config)).content);
+  await embedded.runtime.images.pull(`${registry.host}/x:1`, {});
+  return `${registry.host}/x:1`;
+}
+
+const shell = (script: string) => ["sh", "-c", script];
+
+check("a layer may appear twice", async ({ output }) => {
+  const a = tarOf("echo a > file");
+  const b = tarOf("echo b > file");
+  expect(await output({ image: await imageOf([a, b, a]), command: ["cat", "/file"] })).toBe("a\n");
+});
+
+check("a directory for which a layer has no entry keeps its owner and mode", async ({ output }) => {
+  const layer = tarOf("mkdir -p tmp home/app/new; touch tmp/a home/app/new/b", "pax", "tmp/a home/app/new/b");
+  const command = shell("stat -c '%a %u:%g' /tmp /home/app /home/app/new");
+  expect(await output({ image: await imageOf([layer]), command })).toBe("1777 0:0\n755 7:8\n755 0:0\n");
+});
+
+check("a whiteout hides only the layers below, wherever it is in the archive", async ({ output }) => {
+  const lower = tarOf("mkdir -p x/a x/b; touch x/a/old x/b/old x/c x/d");
+  const names = [".wh.a", "a/new", "b/new", ".wh.b", "c", ".wh.c", ".wh.d"].map((name) => `x/${name}`).join(" ");
+  const image = await imageOf([lower, tarOf(`mkdir -p x/a x/b; touch ${names}`, "pax", names)]);
+  expect(await output({ image, command: shell("find /x -type f | sort") })).toBe("/x/a/new\n/x/b/new\n/x/c\n");
+});
+
+check("attributes of macOS are left out", async ({ output }) => {
+  const image = await imageOf([tarOf("touch a", "pax", "--pax-option=SCHILY.xattr.com.apple.provenance:=x a")]);
+  expect(await output({ image, command: ["ls", "/a"] })).toBe("/a\n");
+});
+
+check("/etc/passwd and the working directory may be links", async ({ output }) => {
+  const layer = tarOf("mkdir etc; echo bob:x:5:6::/:/bin/sh > users; ln -s /users etc/passwd; ln -s /srv/app app");
+  const image = await imageOf([layer], { User: "bob", WorkingDir: "/app" });
+  expect(await output({ image, command: shell("id -u; pwd -P") })).toBe("5\n/srv/app\n");
+});
+
+check("a VOLUME can be written in a read-only root, and opens nothing else", async ({ output }) => {
+  const Volumes = { "/data": {}, "/new": {}, "/": {}, "/proc/sys/kernel": {} };
+  const image = await imageOf([tarOf("mkdir data; touch data/seed")], { Volumes });
+  const command = shell(
+    "touch /data/a /new/b; ls /data/* /new/*; touch /c 2>&1; (: >/proc/sys/kernel/domainname) 2>&1",
+  );
+  expect(await output({ image, command, security: { readOnlyRootFilesystem: true } })).toMatch(
+    /^\/data\/a\n\/data\/seed\n\/new\/b\n(.*Read-only file system\n){2}$/,
+  );
+});
+
+check("a user needs no permission for the working directory, and gets none", async ({ output }) => {
+  const security = { runAsUser: 7, dropCapabilities: ["ALL"] };
+  const change = { image: await imageOf([]), workingDirectory: "/root", security };
+  expect(await output({ ...change, command: shell("pwd; ls 2>&1") })).toMatch(/^\/root\n.*Permission denied\n$/);
+});
+
+check("without privilege escalation a user gets an added capability, but only from a file", async ({ output }) => {
+  const file = `${embedded.directory}/cat`;
+  copyFileSync(`${embedded.directory}/busybox-root/bin/busybox`, file);
+  const netRaw = new Uint8Array(Uint32Array.of(0x2000001, 1 << 13, 0, 0, 0).buffer);
+  setExtendedAttribute(file, "security.capability", netRaw);
+  const image = await imageOf([tarOf(`mkdir opt; cp -a ${file} opt`)]);
+  const capabilities = { dropCapabilities: ["ALL"], addCapabilities: ["NET_RAW"] };
+  const security = { runAsUser: 7, allowPrivilegeEscalation: false, ...capabilities };
+  const effective = async (cat: string) =>
+    /CapEff:\t0*(\w+)/.exec(await output({ image, security, command: [cat, "/proc/self/status"] }))?.[1];
+  expect([await effective("/opt/cat"), await effective("/bin/cat")]).toEqual(["2000", "0"]);
+});
+
+check("a standard device of the host can be mounted, and no other", async ({ output }) => {
+  const mount = (hostPath: string, containerPath: string) =>
+    ({ hostPath, containerPath, readOnly: false, propagation: "private" }) as const;
+  const text = await output({
+    command: shell("head -c 3 /random | wc -c; head -c 1 /kmsg 2>&- | wc -c"),
+    mounts: [mount("/dev/urandom", "/random"), mount("/dev/kmsg", "/kmsg")],
+  });
+  expect(text).toBe("3\n0\n");
+});
+
+check("with NET_ADMIN a container can make /dev/net/tun, and no other device", async ({ output }) => {
+  if (!existsSync("/dev/net/tun")) return;
+  const script =
+    "for each in '10 200' '1 11' '5 1'; do mknod /dev/x c $each; (: </dev/x) 2>&- && echo $each; rm /dev/x; done";
+  expect(await output({ command: shell(script), security: { addCapabilities: ["NET_ADMIN"] } })).toBe("10 200\n");
+  expect(await output({ command: shell(script) })).toBe("");
+});
+
+check("with the network of the node, a container has its name everywhere", async ({ runtime, run, sandbox }) => {
+  const { id } = await sandbox({ hostNetwork: true });
+  const { containerId } = await run({}, id);
+  const command = shell("hostname; cat /etc/hostname; tr '\\0' '\\n' </proc/1/environ | sed -n s/^HOSTNAME=//p");
+  const { stdout } = await runtime.exec(containerId, { command, tty: false, stdin: false });
+  expect(await new Response(stdout).text()).toBe(`${hostname()}\n`.repeat(3));
+});
+
+check("with control groups of version 1, a container sees those that Java needs", async ({ output }) => {
+  if (!existsSync("/sys/fs/cgroup/cpuset/cpuset.cpus")) return;
+  expect(await output({ command: ["cat", "/sys/fs/cgroup/cpuset/cpuset.cpus"] })).toMatch(/^\d/);
+});

@@ -1,0 +1,229 @@
+/** One framed connection between agent and shim, either end. */
+import type { Socket } from "bun";
+import {
+  dataBytesMax,
+  decodeAck,
+  decodeMessage,
+  decodeResize,
+  encodeAck,
+  encodeData,
+  encodeFrame,
+  encodeMessage,
+  encodeResize,
+  FrameDecoder,
+  frameTypes,
+  windowBytes,
+} from "./frames.ts";
+
+export interface ConnectionHandlers {
+  message?: (message: unknown) => void;
+  /** The receiver calls `connection.acknowledge` when it is done with the bytes. */
+  data?: (stream: number, bytes: Uint8Array) => void;
+  end?: (stream: number) => void;
+  resize?: (size: { readonly columns: number; readonly rows: number }) => void;
+  close?: () => void;
+}
+
+interface OutgoingStream {
+  sent: number;
+  acknowledged: number;
+  waiting: { readonly until: number; readonly resolve: () => void; readonly reject: (error: Error) => void }[];
+}
+
+export class Connection {
+  /** Handlers for the current phase of the conversation. Frames that arrive without a handler wait for the next one. */
+  #handlers: ConnectionHandlers = {};
+  readonly #early: { readonly kind: keyof ConnectionHandlers; readonly deliver: () => void }[] = [];
+  readonly #decoder = new FrameDecoder();
+  readonly #outgoing = new Map<number, OutgoingStream>();
+  readonly #queue: Uint8Array[] = [];
+  #socket: Socket<Connection> | undefined;
+  #closed = false;
+  #ending = false;
+
+  attach(socket: Socket<Connection>): void {
+    this.#socket = socket;
+    this.flush();
+  }
+
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  handle(handlers: ConnectionHandlers): void {
+    this.#handlers = handlers;
+    for (const { kind, deliver } of this.#early.splice(0)) this.#hand(kind, deliver);
+    if (this.#closed) handlers.close?.();
+  }
+
+  /** The next message; what comes after it is kept for the next handlers. Rejects when the connection closes before. */
+  nextMessage(): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.handle({
+        message: (message) => {
+          this.#handlers = {};
+          resolve(message);
+        },
+        close: () => reject(new Error("the connection was closed")),
+      });
+    });
+  }
+
+  sendMessage(message: unknown): void {
+    this.#write(encodeMessage(message));
+  }
+
+  /** Resolves when the peer has taken the bytes; rejects when the connection closes before. */
+  send(stream: number, bytes: Uint8Array): Promise<void> {
+    const state = this.#stream(stream);
+    for (let offset = 0; offset < bytes.byteLength; offset += dataBytesMax) {
+      this.#write(encodeData(stream, bytes.subarray(offset, offset + dataBytesMax)));
+    }
+    state.sent += bytes.byteLength;
+    return this.#untilAcknowledged(state, state.sent);
+  }
+
+  /** Resolves when there is room in the stream's window. */
+  room(stream: number): Promise<void> {
+    const state = this.#stream(stream);
+    return this.#untilAcknowledged(state, state.sent - windowBytes);
+  }
+
+  sendEnd(stream: number): void {
+    this.#write(encodeFrame(frameTypes.end, Uint8Array.of(stream)));
+  }
+
+  sendResize(size: { readonly columns: number; readonly rows: number }): void {
+    this.#write(encodeResize(size));
+  }
+
+  acknowledge(stream: number, bytes: number): void {
+    if (bytes > 0) this.#write(encodeAck(stream, bytes));
+  }
+
+  /** Closes after what is queued has been written. */
+  end(): void {
+    this.#ending = true;
+    this.flush();
+  }
+
+  // Socket events.
+
+  received(chunk: Uint8Array): void {
+    for (const frame of this.#decoder.push(chunk)) this.#deliver(frame.type, frame.payload);
+  }
+
+  flush(): void {
+    const socket = this.#socket;
+    if (!socket || this.#closed) return;
+    while (this.#queue.length > 0) {
+      const next = this.#queue[0]!;
+      const written = socket.write(next);
+      if (written < 0) return;
+      if (written < next.byteLength) {
+        this.#queue[0] = next.subarray(written);
+        return;
+      }
+      this.#queue.shift();
+    }
+    if (this.#ending) socket.end();
+  }
+
+  lost(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    for (const state of this.#outgoing.values()) {
+      for (const waiter of state.waiting.splice(0)) waiter.reject(new Error("the process is gone"));
+    }
+    this.#handlers.close?.();
+  }
+
+  #deliver(type: number, payload: Uint8Array): void {
+    if (type === frameTypes.ack) {
+      const { stream, bytes } = decodeAck(payload);
+      const state = this.#stream(stream);
+      state.acknowledged += bytes;
+      const ready = state.waiting.filter((waiter) => waiter.until <= state.acknowledged);
+      state.waiting = state.waiting.filter((waiter) => waiter.until > state.acknowledged);
+      for (const waiter of ready) waiter.resolve();
+    } else if (type === frameTypes.message) {
+      const message = decodeMessage(payload);
+      this.#hand("message", () => this.#handlers.message?.(message));
+    } else if (type === frameTypes.data) {
+      const [stream = 0] = payload;
+      this.#hand("data", () => this.#handlers.data?.(stream, payload.subarray(1)));
+    } else if (type === frameTypes.end) {
+      const [stream = 0] = payload;
+      this.#hand("end", () => this.#handlers.end?.(stream));
+    } else if (type === frameTypes.resize) {
+      const size = decodeResize(payload);
+      this.#hand("resize", () => this.#handlers.resize?.(size));
+    }
+  }
+
+  #hand(kind: keyof ConnectionHandlers, deliver: () => void): void {
+    if (this.#handlers[kind]) deliver();
+    else this.#early.push({ kind, deliver });
+  }
+
+  #stream(stream: number): OutgoingStream {
+    let state = this.#outgoing.get(stream);
+    if (!state) {
+      state = { sent: 0, acknowledged: 0, waiting: [] };
+      this.#outgoing.set(stream, state);
+    }
+    return state;
+  }
+
+  #untilAcknowledged(state: OutgoingStream, until: number): Promise<void> {
+    if (state.acknowledged >= until) return Promise.resolve();
+    if (this.#closed) return Promise.reject(new Error("the process is gone"));
+    return new Promise((resolve, reject) => state.waiting.push({ until, resolve, reject }));
+  }
+
+  #write(frame: Uint8Array): void {
+    if (this.#closed) return;
+    this.#queue.push(frame);
+    if (this.#queue.length === 1) this.flush();
+  }
+}
+
+const socketEvents = {
+  data: (socket: Socket<Connection>, chunk: Uint8Array) => {
+    try {
+      socket.data.received(chunk);
+    } catch {
+      // The peer does not speak this protocol.
+      socket.terminate();
+    }
+  },
+  drain: (socket: Socket<Connection>) => socket.data.flush(),
+  close: (socket: Socket<Connection>) => socket.data.lost(),
+  error: (socket: Socket<Connection>) => socket.data.lost(),
+};
+
+/** Rejects when no process listens on the socket. */
+export async function connectShim(path: string): Promise<Connection> {
+  const connection = new Connection();
+  await Bun.connect<Connection>({
+    unix: path,
+    data: connection,
+    socket: { ...socketEvents, open: (socket) => connection.attach(socket) },
+  });
+  return connection;
+}
+
+export function listenShim(path: string, accept: (connection: Connection) => void): { stop(): void } {
+  const listener = Bun.listen<Connection>({
+    unix: path,
+    socket: {
+      ...socketEvents,
+      open: (socket) => {
+        socket.data = new Connection();
+        socket.data.attach(socket);
+        accept(socket.data);
+      },
+    },
+  });
+  return { stop: () => listener.stop() };
+}

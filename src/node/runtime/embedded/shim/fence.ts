@@ -1,0 +1,38 @@
+/**
+ * The fence of a sandbox: a time after which its containers are killed unless the agent has extended it. It is a timer
+ * of the kernel that the monitors wait for, so it needs neither agent nor shim.
+ */
+import { readFileSync } from "node:fs";
+import { Arena, systemCall } from "#lib/linux/io.ts";
+import { CLOCK, O } from "#lib/linux/index.ts";
+
+const TFD_TIMER_ABSTIME = 1;
+
+/** Milliseconds since the machine started, sleep included. All processes see the same value, and it cannot be set. */
+export function bootTimeMs(): number {
+  return Number.parseFloat(readFileSync("/proc/uptime", "utf8")) * 1_000;
+}
+
+/** A descriptor that becomes readable when the fence ends. It never does before the first `extendFence`. */
+export function createFence(): number {
+  return systemCall("timerfd_create", "create fence", CLOCK.BOOTTIME, O.CLOEXEC);
+}
+
+/** 0 before the first `extendFence`, and after the end. */
+export function fenceLeftMs(fence: number): number {
+  const arena = new Arena();
+  const timer = new BigInt64Array(4);
+  systemCall("timerfd_gettime", "read fence", fence, arena.bytes(timer));
+  arena.release();
+  return Number(timer[2]) * 1e3 + Number(timer[3]) / 1e6;
+}
+
+/** Never shortens the fence. `untilMs` is a value of `bootTimeMs`. */
+export function extendFence(fence: number, untilMs: number): void {
+  if (untilMs <= bootTimeMs() + fenceLeftMs(fence)) return;
+  const arena = new Arena();
+  const until = BigInt(Math.floor(untilMs));
+  const timer = arena.words([0n, 0n, until / 1000n, (until % 1000n) * 1_000_000n]);
+  systemCall("timerfd_settime", "extend fence", fence, TFD_TIMER_ABSTIME, timer, 0);
+  arena.release();
+}

@@ -1,0 +1,101 @@
+/**
+ * Programs of the host that prepare a container's files before its own process starts (OCI's `createContainer`, as CDI
+ * asks for them). They see the host, and in it the container's root file system with all of its mounts.
+ */
+import { closeSync, openSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { cloneMountTree, kill, pipe } from "#lib/linux/io.ts";
+import { MS, signals } from "#lib/linux/index.ts";
+import { type ContainerHook, RuntimeError } from "../../types.ts";
+import { writeJson } from "../files.ts";
+import { planHook } from "../plan.ts";
+import { goAhead } from "../steps.ts";
+import type { Pause } from "./pause.ts";
+import { type ChildTable, closeAll, openPipes } from "./shim-process.ts";
+
+const ociVersion = "1.2.0";
+const timeoutMsMax = 60_000;
+
+/** Two pipes by which the container's process and the shim wait for each other. */
+export interface HookGate {
+  /** For the child: it writes to the first when its mounts are complete, and goes on when the second is readable. */
+  readonly child: readonly [ready: number, go: number];
+  /** To be called once, right after the fork. If a hook fails, it ends the child and rejects with StartFailed. */
+  readonly run: (pid: number) => Promise<void>;
+  close(): void;
+}
+
+export interface HookOptions {
+  readonly children: ChildTable;
+  readonly pause: Pause;
+  readonly containerId: string;
+  /** State of the container in OCI's form. `root` is its root file system. */
+  readonly directory: string;
+  readonly hooks: readonly ContainerHook[];
+}
+
+export function openHookGate(options: HookOptions): HookGate {
+  const [readyRead, readyWrite] = pipe();
+  const [goRead, goWrite] = pipe();
+  const open = [readyWrite, goRead, readyRead, goWrite];
+
+  async function runAll(pid: number): Promise<void> {
+    const { value } = await Bun.file(readyRead).stream().getReader().read();
+    // The child has ended and reports the reason itself.
+    if (!value) return;
+    writeJson(join(options.directory, "config.json"), { ociVersion, root: { path: "root" } });
+    for (const hook of options.hooks) await runHook(hook, pid, options);
+    writeSync(goWrite, goAhead);
+  }
+
+  return {
+    child: [readyWrite, goRead],
+    async run(pid) {
+      // The child has its own copies of these descriptors.
+      closeAll(open.splice(0, 2));
+      try {
+        await runAll(pid);
+      } catch (error) {
+        kill(pid, signals.SIGKILL);
+        throw error;
+      }
+    },
+    close: () => closeAll(open.splice(0)),
+  };
+}
+
+async function runHook(hook: ContainerHook, pid: number, options: HookOptions): Promise<void> {
+  const { children, pause, containerId, directory } = options;
+  const mountNamespace = openSync(`/proc/${pid}/ns/mnt`, "r");
+  const host = cloneMountTree("/", { set: 0, propagation: MS.PRIVATE });
+  const { child, stdin, stdout, stderr } = openPipes({ stdin: true, uid: 0 });
+  const own = new Set([mountNamespace, host, ...child, stdin!]);
+  const close = () => {
+    for (const fd of own) closeSync(fd);
+    own.clear();
+  };
+  try {
+    const state = { ociVersion, id: containerId, status: "creating", pid, bundle: directory };
+    writeSync(stdin!, JSON.stringify(state));
+    const plan = { mountNamespace, host, rootDirectory: join(directory, "root"), stdio: child, hook };
+    const steps = (statusFd: number) => planHook({ ...plan, statusFd });
+    const { pid: hookPid, exited } = await children.start(
+      pause.inside({ cloneFlags: 0, files: [...own], steps }),
+      hook.path,
+    );
+    close();
+    // Kills the hook's whole process group: a surviving child would keep the output pipe open.
+    const end = () => kill(-hookPid, signals.SIGKILL);
+    const timer = setTimeout(end, Math.min(hook.timeoutMs ?? timeoutMsMax, timeoutMsMax));
+    const output = await Promise.all([stdout, stderr!].map((fd) => new Response(Bun.file(fd).stream()).text()));
+    const { exitCode } = await exited;
+    clearTimeout(timer);
+    if (exitCode === 0) return;
+    const why = `hook ${hook.path} failed with code ${exitCode}: ${output.join("").trim()}`;
+    throw new RuntimeError("StartFailed", why);
+  } finally {
+    close();
+    closeSync(stdout);
+    closeSync(stderr!);
+  }
+}

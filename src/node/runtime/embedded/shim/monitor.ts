@@ -1,0 +1,166 @@
+/** The monitor of a container, as the shim sees it. `monitor-plan.ts` says what it does. */
+import { closeSync, ftruncateSync, readSync, writeSync } from "node:fs";
+import {
+  copyFiles,
+  createEventFile,
+  createMemoryFile,
+  identifyProcess,
+  openProcess,
+  pipe,
+  type ProcessIdentity,
+  SystemCallError,
+} from "#lib/linux/io.ts";
+import {
+  type ContainerExit,
+  decodeMonitorRecord,
+  monitorFiles,
+  type MonitorRecord,
+  planMonitor,
+  record as layout,
+} from "../monitor-plan.ts";
+import { containerPath, type ContainerRecord, monitorRecordPath, type Paths } from "../records.ts";
+import { enterPidNamespace, type Step } from "../steps.ts";
+import { readJson, writeJson } from "../files.ts";
+import type { Pause } from "./pause.ts";
+import { endOfPipe } from "./pump.ts";
+import { closeAll, startFailure, type Streams } from "./shim-process.ts";
+import { spawnProgram } from "./spawn.ts";
+
+export interface MonitorStart {
+  readonly paths: Paths;
+  readonly container: ContainerRecord;
+  readonly pause: Pause;
+  /** `monitorProgram`, open. */
+  readonly program: number;
+  readonly streams: Streams;
+  /** New namespaces of the monitor's child, and a PID namespace that it joins. */
+  readonly cloneFlags: number;
+  readonly pidNamespace: number | undefined;
+  /** What the child does, and the descriptors that it needs for that. */
+  readonly steps: (statusFd: number, pidFile: number) => readonly Step[];
+  readonly files: readonly (number | undefined)[];
+  /** Runs beside the steps, with the pid of the container's process. When it rejects, so does the start. */
+  readonly prepare: ((pid: number) => Promise<void>) | undefined;
+}
+
+type OwnFiles = Readonly<Record<"record" | "lifeline" | "release", number>>;
+
+export class Monitor {
+  /** Of the container's process. It is not reused before `release`. */
+  readonly pid: number;
+  readonly startedAtMs: number;
+  /** The caller closes them. */
+  readonly streams: Streams;
+  /** Undefined when the monitor was killed. The container may still run then. */
+  readonly exited: Promise<ContainerExit | undefined>;
+  readonly #files: OwnFiles;
+
+  /** Resolves at the execve of the container's process. Rejects with the step that failed. */
+  static async start(start: MonitorStart): Promise<Monitor> {
+    const opened: number[] = [];
+    const keep = (fd: number) => (opened.push(fd), fd);
+    let release: number | undefined;
+    try {
+      const record = keep(createMemoryFile("monitor"));
+      ftruncateSync(record, layout.bytes);
+      release = keep(createEventFile());
+      const [lifeline, lifelineEnd] = pipe();
+      const files = { record, release, lifeline: keep(lifeline) };
+      await run(start, files, lifelineEnd);
+      return new Monitor(files, start.streams);
+    } catch (error) {
+      if (release !== undefined) raise(release);
+      closeAll(opened);
+      throw error;
+    }
+  }
+
+  /** Undefined when the monitor has ended, or when the shim that started it ended before the start was complete. */
+  static adopt(paths: Paths, container: ContainerRecord): Monitor | undefined {
+    const handle = openProcess(readJson<ProcessIdentity>(monitorRecordPath(paths, container.id)));
+    if (handle === undefined) return undefined;
+    try {
+      const { record, lifeline, release } = monitorFiles;
+      const all = copyFiles(handle, { record, lifeline, release, ...keptStreams(container, monitorFiles) });
+      if (isStarted(all.record)) return new Monitor(all, { ...all, terminal: container.config.tty });
+      closeAll(Object.values(all));
+      return undefined;
+    } catch (error) {
+      // The process has not put its files in their places yet, or it is ending.
+      if (error instanceof SystemCallError && ["EBADF", "ESRCH"].includes(error.code)) return undefined;
+      throw error;
+    } finally {
+      closeSync(handle);
+    }
+  }
+
+  private constructor(files: OwnFiles, streams: Streams) {
+    ({ pid: this.pid, startedAtMs: this.startedAtMs } = read(files.record));
+    this.streams = streams;
+    this.#files = files;
+    this.exited = endOfPipe(files.lifeline).then(() => read(files.record).exit);
+  }
+
+  /** Lets the monitor reap the process and exit. To be called after `exited`, when the exit is stored. */
+  release(): void {
+    const { record, lifeline, release } = this.#files;
+    raise(release);
+    closeAll([record, lifeline, release]);
+  }
+
+  /** For a monitor whose exit an earlier shim has stored. */
+  discard(): void {
+    const { stdin, stdout, stderr } = this.streams;
+    closeAll([stdin, stdout, stderr]);
+    void this.exited.then(() => this.release());
+  }
+}
+
+/** Closes `lifelineEnd`. */
+async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Promise<void> {
+  const { paths, container, pause, program, cloneFlags, pidNamespace } = start;
+  const streams = keptStreams(container, start.streams);
+  const files = { ...own, ...streams, lifelineEnd, fence: pause.fence, sandbox: pause.lifeline };
+  const hasSuccessor = pause.users !== undefined;
+  const plan = { program, directory: containerPath(paths, container.id), files, cloneFlags, hasSuccessor };
+  const steps = (statusFd: number) => [
+    // A successor joins the namespace by itself, after it has entered that of the users.
+    ...enterPidNamespace(hasSuccessor ? undefined : pidNamespace),
+    ...planMonitor({ ...plan, statusFd }),
+    ...start.steps(statusFd, own.record),
+  ];
+  let spawned;
+  try {
+    const used = [program, pidNamespace, ...Object.values(files), ...start.files];
+    spawned = spawnProgram(pause.inside({ cloneFlags: 0, files: used, steps }));
+  } finally {
+    closeSync(lifelineEnd);
+  }
+  writeJson(monitorRecordPath(paths, container.id), identifyProcess(spawned.pid) ?? {});
+  const pid = await spawned.reportedPid;
+  if (pid !== undefined) await start.prepare?.(pid);
+  const failure = await spawned.started;
+  if (failure) throw startFailure(failure, container.process.argv[0] ?? "");
+  if (pid === undefined) throw new Error("the process was killed before it started");
+  // The monitor may have recorded the exit already, and the start must not be later than that.
+  const startedAtMs = Math.min(Date.now(), read(own.record).exit?.finishedAtMs ?? Infinity);
+  writeSync(own.record, Float64Array.of(startedAtMs), 0, 8, layout.startedAtMs);
+}
+
+/** The streams that the monitor keeps open. With `stdinOnce`, the input must end when the shim closes it. */
+function keptStreams({ config }: ContainerRecord, { stdin, stdout, stderr }: Omit<Streams, "terminal">) {
+  const keepsInput = config.tty || (config.stdin && !config.stdinOnce);
+  return { stdout, stderr: config.tty ? undefined : stderr, stdin: keepsInput ? stdin : undefined };
+}
+
+function read(record: number): MonitorRecord {
+  const bytes = Buffer.alloc(layout.bytes);
+  readSync(record, bytes, 0, bytes.byteLength, 0);
+  return decodeMonitorRecord(bytes);
+}
+
+const isStarted = (record: number): boolean => read(record).startedAtMs !== 0;
+
+function raise(event: number): void {
+  writeSync(event, BigUint64Array.of(1n));
+}

@@ -1,0 +1,28 @@
+/** The executables of pause processes and monitors. */
+import { chmodSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { architecture, cloneMountTree } from "#lib/linux/io.ts";
+import { MOUNT_ATTR, MS } from "#lib/linux/index.ts";
+import { pauseProgram } from "../../pause-program.ts";
+import { monitorProgram } from "../monitor-plan.ts";
+import { type Paths, programPath } from "../records.ts";
+
+const sources = { pause: pauseProgram, monitor: monitorProgram };
+
+export type OpenProgram = (name: keyof typeof sources) => number;
+
+/** Writes each program at its first use: a shim must be able to adopt sandboxes on a full disk. */
+export function createPrograms(paths: Paths): OpenProgram {
+  const opened: Partial<Record<keyof typeof sources, number>> = {};
+  return (name) => (opened[name] ??= install(programPath(paths, name), sources[name](architecture())));
+}
+
+function install(path: string, program: Uint8Array): number {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  writeFileSync(`${path}.tmp`, program);
+  // Whatever the umask is: in a user namespace, an ordinary user executes it.
+  chmodSync(`${path}.tmp`, 0o555);
+  renameSync(`${path}.tmp`, path);
+  // Through a read-only mount, a container cannot change the program of other pods by way of `/proc/1/exe`.
+  return cloneMountTree(path, { set: MOUNT_ATTR.RDONLY, propagation: MS.PRIVATE });
+}

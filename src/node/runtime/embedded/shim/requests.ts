@@ -1,0 +1,35 @@
+/** The shim's side of its sockets: one request for each connection. */
+import { rmSync } from "node:fs";
+import { RuntimeError } from "../../types.ts";
+import type { ShimAnswer } from "../protocol.ts";
+import { type Connection, listenShim } from "../connection.ts";
+
+/** When `serve` rejects, the error is the answer. The result stops listening, and leaves connections open. */
+export function serveRequests<Request>(
+  path: string,
+  serve: (connection: Connection, request: Request) => Promise<void>,
+): () => void {
+  rmSync(path, { force: true });
+  const listener = listenShim(path, (connection) => {
+    connection.handle({
+      message: (request) =>
+        void serve(connection, request as Request).catch((error) => answer(connection, asAnswer(error))),
+    });
+  });
+  return () => {
+    listener.stop();
+    rmSync(path, { force: true });
+  };
+}
+
+/** Sends the last message of a connection. */
+export function answer(connection: Connection, message: ShimAnswer = { type: "ok" }): void {
+  connection.sendMessage(message);
+  connection.end();
+}
+
+function asAnswer(error: unknown): ShimAnswer {
+  if (error instanceof RuntimeError) return { type: "error", errorType: error.type, message: error.message };
+  const message = error instanceof Error ? error.message : String(error);
+  return { type: "error", errorType: "CreateFailed", message };
+}

@@ -1,0 +1,71 @@
+/** Joins the streams of a process to a connection of the agent. */
+import { kill, resizeTerminal } from "#lib/linux/io.ts";
+import { signals } from "#lib/linux/index.ts";
+import type { ExitStatus } from "../exit-status.ts";
+import { streams } from "../protocol.ts";
+import type { Connection } from "../connection.ts";
+import { InputPump, OutputPump } from "./pump.ts";
+import type { Stdio } from "./shim-process.ts";
+
+interface SessionOptions {
+  readonly connection: Connection;
+  readonly stdio: Stdio;
+  readonly pid: number;
+  readonly exited: Promise<ExitStatus>;
+}
+
+/** Serves an exec session up to the exit of its process, which is killed when the connection closes. */
+export function serveSession({ connection, stdio, pid, exited }: SessionOptions): void {
+  const input = stdio.stdin === undefined ? undefined : new InputPump(stdio.stdin, { terminal: stdio.terminal });
+  let running = true;
+  connection.sendMessage({ type: "ok" });
+  const outputs = [{ stream: streams.stdout, fd: stdio.stdout }];
+  if (stdio.stderr !== undefined) outputs.push({ stream: streams.stderr as 1, fd: stdio.stderr });
+  const pumps = outputs.map(({ stream, fd }) => {
+    const pump = new OutputPump(fd, (bytes) => forward(connection, stream, bytes));
+    void pump.done.then(() => connection.sendEnd(stream));
+    return pump;
+  });
+  // The number of a closed file may go to the terminal of another pod.
+  let hasTerminal = stdio.terminal;
+  void pumps[0]!.done.then(() => (hasTerminal = false));
+  connection.handle({
+    data: (stream, bytes) => {
+      void (input?.write(bytes) ?? Promise.resolve())
+        // The peer has closed this stream. The bytes are dropped.
+        .catch(() => undefined)
+        .then(() => connection.acknowledge(stream, bytes.byteLength));
+    },
+    end: () => input?.end(),
+    resize: (size) => {
+      if (running && hasTerminal) resizeTerminal(stdio.stdout, size);
+    },
+    close: () => {
+      // The process leads its own session, so its whole process group is killed.
+      if (running) kill(-pid, signals.SIGKILL);
+      // A process in the background must not keep files of the shim open for ever.
+      for (const pump of pumps) pump.cancel();
+    },
+  });
+  void exited.then(async ({ exitCode }) => {
+    running = false;
+    input?.close();
+    for (const pump of pumps) pump.processEnded();
+    await Promise.all(pumps.map((pump) => pump.done));
+    connection.sendMessage({ type: "exit", exitCode });
+    connection.end();
+  });
+}
+
+/**
+ * Waits for room, so that at most one window of bytes is under way. After the connection is lost, bytes are dropped.
+ */
+export async function forward(connection: Connection, stream: number, bytes: Uint8Array): Promise<void> {
+  if (connection.closed) return;
+  try {
+    void connection.send(stream, bytes).catch(() => undefined);
+    await connection.room(stream);
+  } catch {
+    return;
+  }
+}

@@ -1,0 +1,561 @@
+/** One container in the shim: from plan to exit record. */
+import { chownSync, closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { type Capability, parseCapabilityMask } from "../capabilities.ts";
+import {
+  cloneMountTree,
+  createFileSystem,
+  kill,
+  type MountAttributes,
+  openWithoutSymlinks,
+  pathsOnRemoteFileSystems,
+  resizeTerminal,
+  architecture,
+} from "#lib/linux/io.ts";
+import { CLONE, MOUNT_ATTR, MS, signals } from "#lib/linux/index.ts";
+import { LayeredRoot } from "../../images/layered-root.ts";
+import type { ContainerExit } from "../monitor-plan.ts";
+import { mountPoints } from "../mount-points.ts";
+import { type HookGate, openHookGate } from "./hooks.ts";
+import { type Mount, RuntimeError } from "../../types.ts";
+import {
+  cgroupDirectories,
+  type CgroupLayout,
+  createCgroup,
+  destroyCgroup,
+  openCgroupProcs,
+  readOomKills,
+} from "../cgroup.ts";
+import { tunDevice } from "../device-rules.ts";
+import { confineDevices } from "../device-cgroup.ts";
+import type { Connection } from "../connection.ts";
+import { unknownExit } from "../exit-status.ts";
+import type { StateFiles } from "../files.ts";
+import { formatLogTime } from "../../logs/cri-log-format.ts";
+import { givenDevice, hostDevices } from "./devices.ts";
+import { fenceLeftMs } from "./fence.ts";
+import { LogWriter } from "./log-writer.ts";
+import { Monitor } from "./monitor.ts";
+import type { Pause } from "./pause.ts";
+import type { OpenProgram } from "./programs.ts";
+import { spawnProgram } from "./spawn.ts";
+import { forward, serveSession } from "./session.ts";
+import { enterPidNamespace, forkSuccessor } from "../steps.ts";
+import {
+  type BindMount,
+  type ContainerPlan,
+  type ContainerUsers,
+  type DeviceNode,
+  permittedDevices,
+  planContainer,
+  planExec,
+  planVolumeCheck,
+  type ProcessPlan,
+} from "../plan.ts";
+import { streams } from "../protocol.ts";
+import { InputPump, OutputPump } from "./pump.ts";
+import { type ChildTable, closeAll, closeStdio, openPipes, openTerminalStdio, type Stdio } from "./shim-process.ts";
+import {
+  type ContainerRecord,
+  containerCgroup,
+  containerPath,
+  type ContainerState,
+  containerStatePath,
+  createdState,
+  layersPath,
+  monitorRecordPath,
+  sandboxPath,
+  type SandboxRecord,
+  type ShimConfig,
+  shmPath,
+} from "../records.ts";
+
+export interface ShimContext {
+  readonly config: ShimConfig;
+  readonly sandbox: SandboxRecord;
+  readonly children: ChildTable;
+  readonly cgroups: CgroupLayout | undefined;
+  readonly pause: Pause;
+  readonly openProgram: OpenProgram;
+  /** Undefined when the container does not run. */
+  readonly pidOf: (containerId: string) => number | undefined;
+  readonly changed: (container: ShimContainer) => void;
+  readonly stateFiles: StateFiles;
+  readonly warn: (message: string) => void;
+}
+
+type FilesPlan = Omit<ContainerPlan, keyof ProcessPlan | "devptsFd" | "gate" | "users"> & {
+  readonly users: Omit<ContainerUsers, "pidFile"> | undefined;
+};
+
+interface Surroundings {
+  readonly pidNamespace: number | undefined;
+  readonly devices: readonly DeviceNode[];
+  /** The control group limits the use of devices. */
+  readonly isConfined: boolean;
+}
+
+export class ShimContainer {
+  readonly record: ContainerRecord;
+  state: ContainerState;
+  /** Rejects as `start` does. */
+  starting: Promise<void> | undefined;
+  readonly #context: ShimContext;
+  readonly #cgroup: string;
+  readonly #attached = new Set<Connection>();
+  /** Resolves after the exit has been recorded. */
+  #finishing: Promise<void> | undefined;
+  #log: LogWriter | undefined;
+  #input: InputPump | undefined;
+  #controller: number | undefined;
+  /** Defined while signals may be sent to it. */
+  #pid: number | undefined;
+  #killTimer: ReturnType<typeof setTimeout> | undefined;
+  #killAt = Infinity;
+  #isEnding = false;
+
+  constructor(context: ShimContext, record: ContainerRecord, state: ContainerState | undefined) {
+    this.#context = context;
+    this.record = record;
+    this.state = state ?? createdState;
+    this.#cgroup = containerCgroup(context.config.cgroupRoot, context.sandbox.config, record.id);
+  }
+
+  /** Idempotent; a second caller waits for the first. */
+  start(): Promise<void> {
+    if (this.state.state !== "created") return Promise.resolve();
+    this.starting ??= this.#start();
+    return this.starting;
+  }
+
+  /** Goes on where an earlier shim has ended. A container whose start it has not completed is killed. */
+  adopt(): void {
+    const { config, cgroups, warn } = this.#context;
+    let monitor: Monitor | undefined;
+    try {
+      monitor = Monitor.adopt(config, this.record);
+    } catch (error) {
+      warn(`cannot adopt container ${this.record.id}: ${String(error)}`);
+    }
+    if (this.state.state === "exited") return monitor?.discard();
+    if (monitor) return this.#follow(monitor);
+    const traces = [
+      monitorRecordPath(config, this.record.id),
+      ...(cgroups ? cgroupDirectories(cgroups, this.#cgroup) : []),
+    ];
+    if (!traces.some((path) => existsSync(path))) return;
+    this.starting = this.#destroyCgroup().then(() => this.#recordExit({ ...unknownExit, finishedAtMs: Date.now() }));
+  }
+
+  /** For the end of the pause process, at which the monitor kills the container. Resolves when the exit is recorded. */
+  async end(): Promise<void> {
+    this.#isEnding = true;
+    if (this.starting && this.state.state === "created") await this.#destroyCgroup();
+    await this.starting?.catch(() => undefined);
+    await this.#finishing;
+  }
+
+  /** Writes the lines that have no end yet. */
+  flushLog(): void {
+    for (const name of ["stdout", "stderr"] as const) this.#log?.end(name);
+  }
+
+  async #start(): Promise<void> {
+    try {
+      const { cgroups } = this.#context;
+      if (cgroups) createCgroup(cgroups, this.#cgroup, this.record.config.resources);
+      await this.#waitForVolumes();
+      this.#follow(await this.#spawn());
+    } catch (error) {
+      const failure = asStartFailed(error);
+      await this.#destroyCgroup();
+      const exitCode = exitCodeOfFailure(failure);
+      this.#recordExit({ finishedAtMs: Date.now(), exitCode, reason: "StartError", message: failure.message });
+      throw failure;
+    }
+  }
+
+  /** A volume whose server is gone must hang a child, not the shim. `end` kills that child. */
+  async #waitForVolumes(): Promise<void> {
+    const paths = await pathsOnRemoteFileSystems(this.record.config.mounts.map(({ hostPath }) => hostPath));
+    if (paths.length === 0) return;
+    const { cgroups } = this.#context;
+    const files = cgroups ? openCgroupProcs(cgroups, this.#cgroup) : [];
+    try {
+      await spawnProgram({ cloneFlags: 0, files, steps: () => planVolumeCheck(files, paths) }).started;
+    } finally {
+      closeAll(files);
+    }
+  }
+
+  async #spawn(): Promise<Monitor> {
+    const { config, process } = this.record;
+    const { cgroups, pause, sandbox } = this.#context;
+    if (this.#isEnding) throw new RuntimeError("StartFailed", "the sandbox has ended");
+    if (sandbox.config.isFenced && fenceLeftMs(pause.fence) === 0) {
+      throw new RuntimeError("StartFailed", "the node is out of touch with the cluster");
+    }
+    const opened: number[] = [];
+    let stdio: Stdio | undefined;
+    let gate: HookGate | undefined;
+    try {
+      const pidNamespace = pause.pidNamespace ?? this.#openTarget(opened);
+      const given = (config.devices ?? []).map((each) => givenDevice(each, process.user));
+      const tun = process.capabilities.includes("NET_ADMIN") ? [tunDevice] : [];
+      const isConfined =
+        cgroups !== undefined &&
+        !config.security.privileged &&
+        confineDevices(cgroups, this.#cgroup, permittedDevices([...given, ...tun]));
+      const hostId = pause.users?.hostId ?? 0;
+      const terminals = { ptmxmode: "0666", mode: "0620", gid: String(hostId + 5) };
+      const devptsFd = createFileSystem("devpts", terminals, deviceAttributes);
+      opened.push(devptsFd);
+      const uid = hostId + process.user.uid;
+      stdio = config.tty ? openTerminalStdio(devptsFd, uid) : openPipes({ stdin: config.stdin, uid });
+      gate = this.#openGate();
+      const devices = config.security.privileged ? [...hostDevices(), ...given] : given;
+      const { users, ...files } = this.#containerPlan(opened, { pidNamespace, devices, isConfined });
+      const mayMakeDevices = isConfined && tun.length > 0;
+      const plan = { ...files, ...this.#processPlan(stdio, opened), devptsFd, mayMakeDevices, gate: gate?.child };
+      const monitor = await Monitor.start({
+        paths: this.#context.config,
+        container: this.record,
+        pause,
+        pidNamespace,
+        streams: stdio,
+        program: this.#context.openProgram("monitor"),
+        cloneFlags: users ? CLONE.NEWNS : this.#ownNamespaces(),
+        steps: (statusFd, pidFile) => planContainer({ ...plan, statusFd, users: users && { ...users, pidFile } }),
+        files: [...opened, ...stdio.child, ...(gate?.child ?? [])],
+        prepare: gate?.run,
+      });
+      closeStdio(stdio, "child");
+      return monitor;
+    } catch (error) {
+      if (stdio) closeStdio(stdio, "all");
+      throw error;
+    } finally {
+      gate?.close();
+      closeAll(opened);
+    }
+  }
+
+  #ownNamespaces(): number {
+    return CLONE.NEWNS | (this.#sharesProcesses() ? 0 : CLONE.NEWPID);
+  }
+
+  #sharesProcesses(): boolean {
+    const { pause, sandbox } = this.#context;
+    return (
+      pause.pidNamespace !== undefined || sandbox.config.hostPid || this.record.config.targetContainerId !== undefined
+    );
+  }
+
+  /** The PID namespace of the target container, if there is one. */
+  #openTarget(opened: number[]): number | undefined {
+    const { targetContainerId } = this.record.config;
+    if (targetContainerId === undefined || this.#context.sandbox.config.hostPid) return undefined;
+    const pid = this.#context.pidOf(targetContainerId);
+    if (pid === undefined)
+      throw new RuntimeError("StartFailed", `target container ${targetContainerId} is not running`);
+    opened.push(openSync(`/proc/${pid}/ns/pid`, "r"));
+    return opened.at(-1);
+  }
+
+  #openGate(): HookGate | undefined {
+    const { config: shim, children, pause } = this.#context;
+    const { id, config } = this.record;
+    if (!config.hooks?.length) return undefined;
+    return openHookGate({ children, pause, containerId: id, directory: containerPath(shim, id), hooks: config.hooks });
+  }
+
+  #containerPlan(opened: number[], { pidNamespace, devices, isConfined }: Surroundings): FilesPlan {
+    const { cgroups, config: shim, sandbox } = this.#context;
+    const { users } = this.#context.pause;
+    const { security } = this.record.config;
+    const open = (path: string, attributes: Partial<MountAttributes> = {}) => {
+      const fd = cloneMountTree(path, { set: 0, propagation: MS.PRIVATE, ...attributes });
+      opened.push(fd);
+      return fd;
+    };
+    const layers = layersPath(shim);
+    const directory = containerPath(shim, this.record.id);
+    const own = relative(layers, directory);
+    const root = new LayeredRoot(this.record.layers.map((layer) => join(layers, layer)));
+    const mounts = [...this.#openMounts(opened, root, isConfined)];
+    const { workingDirectory } = this.record.process;
+    const paths = [...this.record.config.mounts.map((mount) => mount.containerPath), workingDirectory];
+    if (users) {
+      // Changed files belong to the users of the host: the kernel cannot translate the upper directory of an overlay.
+      chownSync(join(directory, "upper"), users.hostId, users.hostId);
+      for (const { path, hostPath = path } of permittedDevices(devices)) {
+        mounts.push({ fd: open(hostPath), containerPath: path, isDirectory: false, source: hostPath });
+      }
+    }
+    return {
+      layersDirectory: layers,
+      lowerDirectories: this.record.layers,
+      upperDirectory: `${own}/upper`,
+      workDirectory: `${own}/work`,
+      rootDirectory: `${own}/root`,
+      security,
+      mounts,
+      devices,
+      cgroups,
+      imageMounts: this.record.imageMounts,
+      rootChanges: this.record.rootChanges,
+      workingDirectoryTarget: mountPoints(paths, (path) => root.resolve(path)).get(workingDirectory)!,
+      shmFd: open(sandbox.config.hostIpc ? "/dev/shm" : shmPath(shim, shim.sandboxId)),
+      users: users && {
+        ...users,
+        layers: open(layers, { userNamespace: users.namespace }),
+        cloneFlags: this.#ownNamespaces(),
+        pidNamespace,
+      },
+    };
+  }
+
+  #processPlan(stdio: Stdio, opened: number[]): Omit<ProcessPlan, "statusFd"> {
+    const { cgroups } = this.#context;
+    const cgroupProcs = cgroups ? openCgroupProcs(cgroups, this.#cgroup) : [];
+    opened.push(...cgroupProcs);
+    return {
+      architecture: architecture(),
+      // A host that is a container itself lacks some capabilities and cannot grant them.
+      process: { ...this.record.process, capabilities: this.record.process.capabilities.filter(isHeld) },
+      cgroupProcs,
+      stdio: stdio.child,
+      terminal: stdio.terminal,
+      oomScoreAdj: this.record.config.resources.oomScoreAdj,
+      filesMax: Math.min(filesMaxWanted, Number(readFileSync("/proc/sys/fs/nr_open", "utf8"))),
+    };
+  }
+
+  #openMounts(opened: number[], root: LayeredRoot, isConfined: boolean): readonly BindMount[] {
+    const { config: shim, pause } = this.#context;
+    const { config } = this.record;
+    const { security } = config;
+    const given = new Set(config.mounts.map((mount) => mount.containerPath));
+    const own = sandboxPath(shim, shim.sandboxId);
+    const defaults = ["/etc/resolv.conf", "/etc/hostname"]
+      .filter((path) => !given.has(path))
+      .map((path) => ({
+        hostPath: join(own, path.slice("/etc/".length)),
+        containerPath: path,
+        readOnly: security.readOnlyRootFilesystem,
+        propagation: "private" as const,
+      }));
+    const mounts: readonly Mount[] = [...defaults, ...config.mounts];
+    const points = mountPoints(
+      mounts.map((mount) => mount.containerPath),
+      (path) => root.resolve(path),
+    );
+    return mounts.map((mount) => {
+      const hasDevices = security.privileged || (isConfined && isHostDevice(mount));
+      const set = (mount.readOnly ? MOUNT_ATTR.RDONLY : 0) | (hasDevices ? 0 : MOUNT_ATTR.NODEV);
+      const userNamespace = pause.users?.namespace;
+      const { isRecursiveReadOnly, propagation } = mount;
+      const fd = cloneSource(mount, {
+        set,
+        propagation: propagations[propagation],
+        userNamespace,
+        isRecursiveReadOnly,
+      });
+      opened.push(fd);
+      const isDirectory = fstatSync(fd).isDirectory();
+      return { fd, containerPath: points.get(mount.containerPath)!, isDirectory, source: mount.hostPath };
+    });
+  }
+
+  #follow(monitor: Monitor): void {
+    const { config, sandbox } = this.#context;
+    const { logPath } = this.record.config;
+    const { stdin, stdout, stderr, terminal } = monitor.streams;
+    this.#pid = monitor.pid;
+    this.#update({ state: "running", pid: monitor.pid, startedAtMs: monitor.startedAtMs });
+    if (logPath) {
+      this.#log = new LogWriter({
+        path: join(sandbox.config.logDirectory, logPath),
+        sizeMax: config.logSizeMax,
+        filesMax: config.logFilesMax,
+        now: () => formatLogTime(Date.now() + (performance.now() % 1)),
+      });
+    }
+    const take = (name: "stdout" | "stderr") => async (bytes: Uint8Array) => {
+      this.#log?.write(name, bytes);
+      await Promise.all([...this.#attached].map((connection) => forward(connection, streams[name], bytes)));
+    };
+    const pumps = [new OutputPump(stdout, take("stdout"))];
+    if (stderr !== undefined) pumps.push(new OutputPump(stderr, take("stderr")));
+    if (stdin !== undefined) this.#input = new InputPump(stdin, { terminal });
+    if (terminal) this.#controller = stdout;
+    // The number of a closed file may go to the terminal of another pod.
+    void pumps[0]!.done.then(() => (this.#controller = undefined));
+    this.#finishing = this.#finish(monitor, pumps);
+  }
+
+  async #finish(monitor: Monitor, pumps: readonly OutputPump[]): Promise<void> {
+    const exit = await monitor.exited;
+    this.#pid = undefined;
+    clearTimeout(this.#killTimer);
+    const { cgroups } = this.#context;
+    const isOutOfMemory = cgroups !== undefined && exit?.exitCode !== 0 && readOomKills(cgroups, this.#cgroup) > 0;
+    await this.#destroyCgroup();
+    this.#input?.close();
+    for (const pump of pumps) pump.processEnded();
+    await Promise.all(pumps.map((pump) => pump.done));
+    this.flushLog();
+    this.#log?.close();
+    this.#recordExit(exit ? describeExit(exit, isOutOfMemory) : { ...unknownExit, finishedAtMs: Date.now() });
+    monitor.release();
+    for (const connection of this.#attached) {
+      connection.sendMessage({ type: "exit", exitCode: this.state.exitCode });
+      connection.end();
+    }
+  }
+
+  /** Kills the processes that are left, as in a shared PID namespace. One that hangs in the kernel delays only its container. */
+  async #destroyCgroup(): Promise<void> {
+    const { cgroups } = this.#context;
+    if (cgroups) await destroyCgroup(cgroups, this.#cgroup);
+  }
+
+  /** Stop signal now, SIGKILL when the grace has passed. An earlier deadline wins over a later one. */
+  stop(graceMs: number): void {
+    if (this.#pid === undefined) return;
+    if (graceMs <= 0) return this.#signal(signals.SIGKILL);
+    if (this.#killAt === Infinity) this.#signal(this.record.stopSignal);
+    const killAt = performance.now() + graceMs;
+    if (killAt >= this.#killAt) return;
+    this.#killAt = killAt;
+    clearTimeout(this.#killTimer);
+    this.#killTimer = setTimeout(() => this.#signal(signals.SIGKILL), graceMs);
+  }
+
+  #signal(signal: number): void {
+    if (this.#pid !== undefined) kill(this.#pid, signal);
+  }
+
+  /** Serves one exec session on the connection, up to its exit. Rejects when it cannot start. */
+  async exec(
+    connection: Connection,
+    request: { readonly command: readonly string[]; readonly tty: boolean; readonly stdin: boolean },
+  ): Promise<void> {
+    if (this.#pid === undefined) throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
+    const root = `/proc/${this.#pid}`;
+    const opened: number[] = [];
+    const openFile = (path: string, flags = 0) => {
+      const fd = openSync(path, constants.O_RDONLY | flags);
+      opened.push(fd);
+      return fd;
+    };
+    const { user, env } = this.record.process;
+    const { pause, children } = this.#context;
+    const { users } = pause;
+    const uid = (users?.hostId ?? 0) + user.uid;
+    let stdio: Stdio | undefined;
+    try {
+      // With a volume on /dev the container decides what is there, and opening a FIFO would block the shim.
+      stdio = request.tty
+        ? openTerminalStdio(openFile(`${root}/root/dev/pts`, constants.O_DIRECTORY | constants.O_NOFOLLOW), uid)
+        : openPipes({ stdin: request.stdin, uid });
+      const process = this.#processPlan(stdio, opened);
+      const spec = {
+        ...process.process,
+        argv: request.command,
+        env: request.tty && !env.some((entry) => entry.startsWith("TERM=")) ? [...env, "TERM=xterm"] : env,
+      };
+      const kinds = this.#context.cgroups ? (["cgroup", "mnt"] as const) : (["mnt"] as const);
+      const namespaces = kinds.map((kind) => ({ kind, fd: openFile(`${root}/ns/${kind}`) }));
+      const pidNamespace = openFile(`${root}/ns/pid`);
+      // Only a second process enters the container's PID namespace: the first one is born with the files of all pods.
+      const steps = (statusFd: number) => [
+        ...enterPidNamespace(pidNamespace),
+        ...forkSuccessor(0, statusFd),
+        ...planExec({ ...process, process: spec, statusFd, namespaces, users }),
+      ];
+      const program = pause.inside({ cloneFlags: 0, files: [...opened, ...stdio.child], steps });
+      const { pid, exited } = await children.start(program, request.command[0] ?? "");
+      closeStdio(stdio, "child");
+      serveSession({ connection, stdio, pid, exited });
+    } catch (error) {
+      if (stdio) closeStdio(stdio, "all");
+      throw asStartFailed(error);
+    } finally {
+      closeAll(opened);
+    }
+  }
+
+  attach(connection: Connection, request: { readonly stdin: boolean }): void {
+    if (this.state.state !== "running")
+      throw new RuntimeError("NotRunning", `container ${this.record.id} is not running`);
+    this.#attached.add(connection);
+    connection.sendMessage({ type: "ok" });
+    connection.handle({
+      data: (stream, bytes) => {
+        const taken = request.stdin && this.#input ? this.#input.write(bytes) : Promise.resolve();
+        void taken.catch(() => undefined).then(() => connection.acknowledge(stream, bytes.byteLength));
+      },
+      end: () => {
+        if (request.stdin && this.record.config.stdinOnce) this.#input?.end();
+      },
+      resize: (size) => {
+        if (this.#controller !== undefined) resizeTerminal(this.#controller, size);
+      },
+      close: () => this.#attached.delete(connection),
+    });
+  }
+
+  #recordExit(exit: Partial<ContainerState>): void {
+    this.#update({ ...exit, state: "exited", pid: 0 });
+  }
+
+  #update(change: Partial<ContainerState>): void {
+    this.state = { ...this.state, ...change };
+    this.#context.stateFiles.write(containerStatePath(this.#context.config, this.record.id), this.state);
+    this.#context.changed(this);
+  }
+}
+
+function describeExit({ isFenced, ...exit }: ContainerExit, isOutOfMemory: boolean): Partial<ContainerState> {
+  if (isFenced) return { ...exit, reason: "Fenced" };
+  if (isOutOfMemory) return { ...exit, reason: "OOMKilled" };
+  return { ...exit, reason: exit.exitCode === 0 ? "Completed" : "Error" };
+}
+
+const filesMaxWanted = 1048576;
+const deviceAttributes = MOUNT_ATTR.NOSUID | MOUNT_ATTR.NOEXEC;
+const propagations = { private: MS.PRIVATE, hostToContainer: MS.SLAVE, bidirectional: MS.SHARED } as const;
+
+let held: ReadonlySet<Capability> | undefined;
+
+function isHeld(capability: Capability): boolean {
+  const mask = /^CapPrm:\s*([0-9a-f]+)$/m;
+  held ??= new Set(parseCapabilityMask(mask.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"));
+  return held.has(capability);
+}
+
+function asStartFailed(error: unknown): RuntimeError {
+  if (error instanceof RuntimeError) return error;
+  return new RuntimeError("StartFailed", error instanceof Error ? error.message : String(error), error);
+}
+
+/** The exit codes of a shell: 127 for a missing command, 126 for one that cannot be executed. */
+function exitCodeOfFailure({ cause }: RuntimeError): number {
+  const code = (cause as { readonly code?: string } | undefined)?.code;
+  if (code === "ENOENT") return 127;
+  return code === "EACCES" || code === "ENOEXEC" || code === "EISDIR" ? 126 : 128;
+}
+
+/** Such as /dev/null over a file of the image, or /dev/urandom in the place of /dev/random. */
+const isHostDevice = ({ hostPath }: Mount): boolean => `${hostPath}/`.startsWith("/dev/");
+
+function cloneSource({ hostPath, isResolved }: Mount, attributes: MountAttributes): number {
+  if (isResolved !== true) return cloneMountTree(hostPath, attributes);
+  const source = openWithoutSymlinks(hostPath);
+  try {
+    return cloneMountTree(source, attributes);
+  } finally {
+    closeSync(source);
+  }
+}

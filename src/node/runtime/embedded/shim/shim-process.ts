@@ -1,0 +1,127 @@
+/** The shim's children: start, stdio, reaping. */
+import { closeSync, fchownSync, openSync } from "node:fs";
+import { duplicate, openTerminal, pipe, reapChild, SystemCallError } from "#lib/linux/io.ts";
+import { errnos, errnoText } from "#lib/linux/index.ts";
+import { spawnProgram, type SpawnOptions, type StepFailure } from "./spawn.ts";
+import { RuntimeError } from "../../types.ts";
+import { decodeExitStatus, type ExitStatus } from "../exit-status.ts";
+import { describeFailure } from "../become-process.ts";
+
+/** The shim's ends of the standard streams of a process. */
+export interface Streams {
+  readonly stdin: number | undefined;
+  readonly stdout: number;
+  readonly stderr: number | undefined;
+  readonly terminal: boolean;
+}
+
+export interface Stdio extends Streams {
+  /** The child's descriptors 0, 1, 2, …. The shim closes its copies after the start. */
+  readonly child: readonly [number, number, number];
+}
+
+export function openPipes(options: { readonly stdin: boolean; readonly uid: number }): Stdio {
+  const opened: number[] = [];
+  const open = () => {
+    const [read, write] = pipe();
+    opened.push(read, write);
+    // The process may open /dev/stdout again by name, also when it is not root.
+    fchownSync(write, options.uid, -1);
+    return { read, write };
+  };
+  try {
+    const output = open();
+    const error = open();
+    if (!options.stdin) {
+      const nothing = openSync("/dev/null", "r");
+      const { read: stdout, write } = output;
+      return { child: [nothing, write, error.write], stdin: undefined, stdout, stderr: error.read, terminal: false };
+    }
+    const input = open();
+    fchownSync(input.read, options.uid, -1);
+    const child = [input.read, output.write, error.write] as const;
+    return { child, stdin: input.write, stdout: output.read, stderr: error.read, terminal: false };
+  } catch (cause) {
+    for (const fd of opened) closeSync(fd);
+    throw cause;
+  }
+}
+
+/** `directory` is the root of the container's devpts instance. */
+export function openTerminalStdio(directory: number, uid: number): Stdio {
+  const { controller, peer } = openTerminal(directory);
+  fchownSync(peer, uid, -1);
+  const stdin = duplicate(controller);
+  return { child: [peer, peer, peer], stdin, stdout: controller, stderr: undefined, terminal: true };
+}
+
+export function closeStdio(stdio: Stdio, side: "child" | "all"): void {
+  const own = side === "all" ? [stdio.stdin, stdio.stdout, stdio.stderr] : [];
+  closeAll([...stdio.child, ...own]);
+}
+
+export function closeAll(fds: readonly (number | undefined)[]): void {
+  for (const fd of new Set(fds)) if (fd !== undefined) closeSync(fd);
+}
+
+export function startFailure({ step, errno }: StepFailure, command: string): RuntimeError {
+  // Without a step, no directory of $PATH has the command.
+  const cause = new SystemCallError("execve", step ? errno : errnos.ENOENT);
+  return new RuntimeError("StartFailed", describeFailure(step, errnoText(errno), command), cause);
+}
+
+/** The children by pid. The SIGCHLD handler is installed once per process. */
+export class ChildTable {
+  readonly #waiting = new Map<number, (status: ExitStatus) => void>();
+  /** Exits of children that may turn out to be one that is starting. */
+  readonly #unknown = new Map<number, ExitStatus>();
+  #starting = 0;
+
+  constructor() {
+    process.on("SIGCHLD", () => this.#reap());
+  }
+
+  /**
+   * Runs the plan. Resolves at the child's execve; rejects with StartFailed and the message of the step that failed.
+   * `exited` never rejects. After a `forkSuccessor`, both `pid` and `exited` are those of the successor.
+   */
+  async start(
+    options: SpawnOptions,
+    command: string,
+  ): Promise<{ readonly pid: number; readonly exited: Promise<ExitStatus> }> {
+    const { pid: first, reportedPid, started } = spawnProgram(options);
+    this.#starting++;
+    const pid = (await reportedPid) ?? first;
+    this.#starting--;
+    const exited = this.#exitOf(pid);
+    const failure = await started;
+    if (failure) throw startFailure(failure, command);
+    return { pid, exited };
+  }
+
+  #exitOf(pid: number): Promise<ExitStatus> {
+    const { promise, resolve } = Promise.withResolvers<ExitStatus>();
+    this.#waiting.set(pid, resolve);
+    // The child may have ended before its pid was in the map.
+    this.#reap();
+    const early = this.#unknown.get(pid);
+    if (early) this.#settle(pid, early);
+    if (this.#starting === 0) this.#unknown.clear();
+    return promise;
+  }
+
+  #reap(): void {
+    for (let child = reapChild(); child; child = reapChild()) {
+      const status = decodeExitStatus(child.status);
+      if (!status) continue;
+      this.#settle(child.pid, status);
+    }
+  }
+
+  #settle(pid: number, status: ExitStatus): void {
+    const waiting = this.#waiting.get(pid);
+    this.#waiting.delete(pid);
+    if (waiting) waiting(status);
+    else if (this.#starting > 0) this.#unknown.set(pid, status);
+  }
+}

@@ -1,0 +1,139 @@
+/** One sandbox in the shim: its socket and its containers. It lasts as long as its pause process. */
+import { existsSync, rmSync } from "node:fs";
+import { RuntimeError } from "../../types.ts";
+import type { ShimRequest, StateEvent } from "../protocol.ts";
+import {
+  type ContainerRecord,
+  containerRecordPath,
+  type ContainerState,
+  containerStatePath,
+  pauseRecordPath,
+  shimSocketPath,
+} from "../records.ts";
+import type { Connection } from "../connection.ts";
+import { readJson } from "../files.ts";
+import { serveDial } from "./dial.ts";
+import { extendFence } from "./fence.ts";
+import { answer, serveRequests } from "./requests.ts";
+import { ShimContainer, type ShimContext } from "./shim-container.ts";
+
+/** What all sandboxes of a shim share. */
+export type ShimParts = Pick<ShimContext, "children" | "cgroups" | "openProgram" | "stateFiles" | "warn">;
+
+export class ShimSandbox {
+  /** Resolves when all processes have ended and their exits are recorded. */
+  readonly ended: Promise<void>;
+  readonly #context: ShimContext;
+  readonly #containers = new Map<string, ShimContainer>();
+  readonly #watchers = new Set<Connection>();
+  #stopListening: (() => void) | undefined;
+  #isEnding = false;
+
+  /** `containerIds`: those that an earlier shim may have started. */
+  constructor(parts: Omit<ShimContext, "pidOf" | "changed">, containerIds: readonly string[]) {
+    this.#context = {
+      ...parts,
+      pidOf: (containerId) => this.#containers.get(containerId)?.state.pid || undefined,
+      changed: (container) => {
+        for (const watcher of this.#watchers) watcher.sendMessage(stateEvent(container));
+      },
+    };
+    for (const containerId of containerIds) this.#load(containerId)?.adopt();
+    this.ended = parts.pause.ended.then(() => this.#end());
+  }
+
+  /** Idempotent. Also replaces a socket that has been deleted. */
+  listen(): void {
+    const { config } = this.#context;
+    const path = shimSocketPath(config, config.sandboxId);
+    if (this.#isEnding) throw new RuntimeError("NotRunning", "the sandbox has ended");
+    if (this.#stopListening && existsSync(path)) return;
+    this.stopListening();
+    this.#stopListening = serveRequests<ShimRequest>(path, (connection, request) => this.#serve(connection, request));
+  }
+
+  stopListening(): void {
+    this.#stopListening?.();
+    this.#stopListening = undefined;
+  }
+
+  async startsSettled(): Promise<void> {
+    await Promise.allSettled([...this.#containers.values()].flatMap(({ starting }) => starting ?? []));
+  }
+
+  flushLogs(): void {
+    for (const container of this.#containers.values()) container.flushLog();
+  }
+
+  async #serve(connection: Connection, request: ShimRequest): Promise<void> {
+    const { pause } = this.#context;
+    switch (request.type) {
+      case "watch":
+        if (this.#isEnding && !this.#stopListening) return connection.end();
+        this.#watchers.add(connection);
+        connection.handle({ close: () => this.#watchers.delete(connection) });
+        for (const container of this.#containers.values()) connection.sendMessage(stateEvent(container));
+        return;
+      case "start":
+        await this.#find(request.containerId).start();
+        return answer(connection);
+      case "stop":
+        this.#find(request.containerId).stop(request.graceMs);
+        return answer(connection);
+      case "exec":
+        return this.#find(request.containerId).exec(connection, request);
+      case "attach":
+        return this.#find(request.containerId).attach(connection, request);
+      case "dial":
+        this.#mustRun();
+        return serveDial(connection, pause.handle, request.port);
+      case "fence":
+        this.#mustRun();
+        extendFence(pause.fence, request.untilMs);
+        return answer(connection);
+      case "forget":
+        this.#containers.delete(request.containerId);
+        return answer(connection);
+      case "shutdown":
+        pause.kill();
+        await this.ended;
+        return answer(connection);
+    }
+  }
+
+  /** At the end the files of the pause process are closed, and their numbers go to other sandboxes. */
+  #mustRun(): void {
+    if (this.#isEnding) throw new RuntimeError("NotRunning", "the sandbox has ended");
+  }
+
+  #find(containerId: string): ShimContainer {
+    this.#mustRun();
+    const container = this.#containers.get(containerId) ?? this.#load(containerId);
+    if (!container) throw new RuntimeError("NotFound", `container ${containerId} not found`);
+    return container;
+  }
+
+  #load(containerId: string): ShimContainer | undefined {
+    const { config } = this.#context;
+    const record = readJson<ContainerRecord>(containerRecordPath(config, containerId));
+    if (!record) return undefined;
+    const state = readJson<ContainerState>(containerStatePath(config, containerId));
+    const container = new ShimContainer(this.#context, record, state);
+    this.#containers.set(containerId, container);
+    return container;
+  }
+
+  async #end(): Promise<void> {
+    const { config, pause } = this.#context;
+    this.#isEnding = true;
+    await Promise.allSettled([...this.#containers.values()].map((container) => container.end()));
+    pause.close();
+    rmSync(pauseRecordPath(config, config.sandboxId), { force: true });
+    this.stopListening();
+    for (const watcher of this.#watchers) watcher.end();
+  }
+}
+
+function stateEvent(container: ShimContainer): StateEvent {
+  return { type: "state", containerId: container.record.id, state: container.state };
+}

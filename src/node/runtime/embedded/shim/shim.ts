@@ -1,0 +1,130 @@
+/**
+ * The shim: one detached process for all sandboxes of a node.
+ *
+ * It starts processes, writes their logs and exit records, and serves their sessions. It outlives the agent, and the
+ * containers outlive it: pause processes and monitors hold everything that the next shim needs. It loads little and
+ * decides nothing that the kubelet should.
+ */
+import { rmSync, writeSync } from "node:fs";
+import { processControl, setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { PR } from "#lib/linux/index.ts";
+import { RuntimeError } from "../../types.ts";
+import { type ControlRequest, retireSignal } from "../protocol.ts";
+import {
+  controlSocketPath,
+  type Paths,
+  type SandboxRecord,
+  sandboxRecordPath,
+  type ShimConfig,
+  shimConfigPath,
+} from "../records.ts";
+import { detectCgroups } from "../cgroup.ts";
+import { readJson, StateFiles } from "../files.ts";
+import { Pause } from "./pause.ts";
+import { createPrograms } from "./programs.ts";
+import { answer, serveRequests } from "./requests.ts";
+import { ChildTable } from "./shim-process.ts";
+import { type ShimParts, ShimSandbox } from "./shim-sandbox.ts";
+
+/** A shim without sandboxes waits this long for the next one. */
+const idleMs = 10_000;
+/** A shim that is told to retire waits this long for starts that are under way. */
+const retireMsMax = 5_000;
+
+/** Entry point: `shim <directory> <run directory>`. */
+export async function runShim([directory = "", runDirectory = ""]: readonly string[]): Promise<void> {
+  // The agent writes to stdin when this process is on record. Without that, the next agent would start a second shim.
+  if ((await Bun.stdin.text()) === "") return;
+  process.chdir("/");
+  processControl(PR.SET_CHILD_SUBREAPER, 1);
+  // Children inherit this until their execve: processes of a container cannot read the shim's memory through them.
+  processControl(PR.SET_DUMPABLE, 0);
+  setOutOfMemoryScore(-998);
+  const shim = new Shim({ directory, runDirectory });
+  // A failure that concerns one container must not disturb the others.
+  for (const event of ["uncaughtException", "unhandledRejection"] as const) {
+    process.on(event, (error: unknown) =>
+      warn(error instanceof Error ? (error.stack ?? error.message) : String(error)),
+    );
+  }
+  // A service manager that ends the agent's group must not stop the logs of pods.
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
+  process.on(retireSignal, () => void shim.retire());
+}
+
+class Shim {
+  readonly #paths: Paths;
+  readonly #parts: ShimParts;
+  readonly #sandboxes = new Map<string, Promise<ShimSandbox>>();
+  #idleTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(paths: Paths) {
+    this.#paths = paths;
+    this.#parts = {
+      children: new ChildTable(),
+      cgroups: detectCgroups(),
+      openProgram: createPrograms(paths),
+      stateFiles: new StateFiles(warn),
+      warn,
+    };
+    serveRequests<ControlRequest>(controlSocketPath(paths), async (connection, request) => {
+      if (request.type !== "ping") (await this.#open(request)).listen();
+      answer(connection);
+    });
+    this.#exitWhenIdle();
+  }
+
+  async retire(): Promise<void> {
+    setTimeout(() => this.#exit(), retireMsMax);
+    const results = await Promise.allSettled(this.#sandboxes.values());
+    const sandboxes = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+    for (const sandbox of sandboxes) sandbox.stopListening();
+    await Promise.all(sandboxes.map((sandbox) => sandbox.startsSettled()));
+    for (const sandbox of sandboxes) sandbox.flushLogs();
+    this.#exit();
+  }
+
+  #open(request: Exclude<ControlRequest, { type: "ping" }>): Promise<ShimSandbox> {
+    const known = this.#sandboxes.get(request.sandboxId);
+    if (known) return known;
+    const opening = this.#load(request);
+    this.#sandboxes.set(request.sandboxId, opening);
+    clearTimeout(this.#idleTimer);
+    const forget = () => {
+      this.#sandboxes.delete(request.sandboxId);
+      this.#exitWhenIdle();
+    };
+    opening.then((sandbox) => sandbox.ended).then(forget, forget);
+    return opening;
+  }
+
+  async #load(request: Exclude<ControlRequest, { type: "ping" }>): Promise<ShimSandbox> {
+    const paths = this.#paths;
+    const config = readJson<ShimConfig>(shimConfigPath(paths, request.sandboxId));
+    const sandbox = readJson<SandboxRecord>(sandboxRecordPath(paths, request.sandboxId));
+    if (!config || !sandbox) throw new RuntimeError("NotFound", `sandbox ${request.sandboxId} not found`);
+    const isNew = request.type === "create";
+    const pause = isNew
+      ? await Pause.start(paths, sandbox, this.#parts.openProgram("pause"))
+      : Pause.adopt(paths, sandbox);
+    return new ShimSandbox({ ...this.#parts, config, sandbox, pause }, isNew ? [] : request.containerIds);
+  }
+
+  #exitWhenIdle(): void {
+    if (this.#sandboxes.size === 0) this.#idleTimer = setTimeout(() => this.#exit(), idleMs);
+  }
+
+  #exit(): void {
+    rmSync(controlSocketPath(this.#paths), { force: true });
+    process.exit(0);
+  }
+}
+
+/** Goes to shim.log, which may be on a full disk. */
+function warn(message: string): void {
+  try {
+    writeSync(2, `${new Date().toISOString()} ${message}\n`);
+  } catch {
+    // The warning is lost.
+  }
+}

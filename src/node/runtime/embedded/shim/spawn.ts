@@ -1,0 +1,200 @@
+/**
+ * Runs a *program* — a list of system calls that ends with execve — in a forked child.
+ *
+ * Between fork and execve a process with several threads may only make plain system calls; JavaScript cannot run there.
+ * So TypeScript decides everything before the fork, as data. The child runs thirty lines of C that walk the list
+ * (compiled in memory by bun:ffi, about 2 ms once per process). A container needs no helper process, and plans can be
+ * tested without starting anything.
+ */
+import { cc, dlopen, ptr } from "bun:ffi";
+import { closeSync, writeSync } from "node:fs";
+import { createMemoryFile, duplicate, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
+import { errnos, SIGCHLD } from "#lib/linux/index.ts";
+import { type Argument, closeAllBut, pidMark, type Step } from "../steps.ts";
+import { unplacedFdMin } from "../resident.ts";
+
+export interface SpawnOptions {
+  /** Gets the descriptor on which the child reports a failure: close-on-exec, and not to be closed before that. */
+  readonly steps: (statusFd: number) => readonly Step[];
+  /** New namespaces for the child (CLONE.NEW…). */
+  readonly cloneFlags: number;
+  /** The descriptors that the steps use. The child closes all others first, because they belong to other pods. */
+  readonly files: readonly (number | undefined)[];
+}
+
+export interface Spawned {
+  readonly pid: number;
+  /** The pid that a `fork` among the steps reports. Undefined if none does. */
+  readonly reportedPid: Promise<number | undefined>;
+  /** Resolves with undefined when all processes of the program have reached execve or their exit, else with the step that failed. */
+  readonly started: Promise<StepFailure | undefined>;
+}
+
+export interface StepFailure {
+  /** Undefined: the end was reached without an execve. */
+  readonly step: Step | undefined;
+  readonly errno: number;
+}
+
+const stepsMax = 4096;
+const wordsPerStep = 10;
+
+const source = `
+struct step { long number; long args[6]; unsigned long references; unsigned long tolerate; long skip; };
+struct request {
+  struct step *steps; long count; long flags; long status;
+  long write; long exit; long clone; long sigprocmask;
+  long (*syscall)(long number, ...); int *(*errno_location)(void);
+};
+long spawn(struct request *q) {
+  long (*syscall)(long number, ...) = q->syscall;
+  unsigned long all = -1, before = 0;
+  long results[${stepsMax}], failure[2], pid, i, j;
+  syscall(q->sigprocmask, 2L, &all, &before, 8L);
+  pid = syscall(q->clone, q->flags, 0L, 0L, 0L, 0L);
+  if (pid != 0) {
+    if (pid < 0) pid = -*q->errno_location();
+    syscall(q->sigprocmask, 2L, &before, 0L, 8L);
+    return pid;
+  }
+  failure[0] = q->count;
+  failure[1] = 2;
+  for (i = 0; i < q->count; i++) {
+    struct step *s = q->steps + i;
+    for (j = 0; j < 6; j++)
+      if (s->references >> j & 1) s->args[j] = results[s->args[j]];
+    results[i] = syscall(s->number, s->args[0], s->args[1], s->args[2], s->args[3], s->args[4], s->args[5]);
+    if (s->number == q->clone && results[i] == 0) i += s->skip;
+    else if (results[i] == -1) {
+      long e = *q->errno_location();
+      if (e < 64 && (s->tolerate >> e & 1)) { i += s->skip; continue; }
+      failure[0] = i;
+      failure[1] = e;
+      break;
+    }
+  }
+  syscall(q->write, q->status, failure, 16L);
+  syscall(q->exit, 127L);
+  /* A seccomp profile may deny the exit. The child must never return to JavaScript, so it crashes. */
+  return *(volatile long *)0;
+}
+`;
+
+type SpawnFunction = (request: number) => number | bigint;
+let compiled: SpawnFunction | undefined;
+let libcFunctions: readonly bigint[] | undefined;
+
+function compile(): SpawnFunction {
+  // The compiler only reads paths, and files that are embedded in a compiled binary have none. A memory file has one.
+  const fd = createMemoryFile("spawn.c");
+  try {
+    writeSync(fd, source);
+    const { symbols } = cc({
+      source: `/proc/self/fd/${fd}`,
+      // To link with the C library, the compiler needs its development files, which most servers lack.
+      flags: ["-nostdlib"],
+      symbols: { spawn: { args: ["ptr"], returns: "i64" } },
+    });
+    return symbols.spawn as unknown as SpawnFunction;
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Of a function of the C library in this process. */
+function addressOf(name: string): bigint {
+  const { symbols } = dlopen("libdl.so.2", { dlsym: { args: ["ptr", "cstring"], returns: "u64" } });
+  return BigInt(symbols.dlsym(null, Buffer.from(`${name}\0`)));
+}
+
+/** Starts the program with all signals blocked. Throws only when the fork fails. The caller must reap the child. */
+export function spawnProgram(options: SpawnOptions): Spawned {
+  compiled ??= compile();
+  libcFunctions ??= ["syscall", "__errno_location"].map(addressOf);
+  const arena = new Arena();
+  const [statusRead, low] = pipe();
+  let statusWrite = low;
+  try {
+    statusWrite = duplicate(low, unplacedFdMin);
+    closeSync(low);
+    const kept = [statusWrite, ...options.files.filter((fd) => fd !== undefined)];
+    const steps = [...closeAllBut(kept), ...options.steps(statusWrite)];
+    if (steps.length > stepsMax) throw new Error(`a program has at most ${stepsMax} steps, this has ${steps.length}`);
+    const request = BigInt64Array.from([
+      arena.words(encodeSteps(steps, arena)),
+      BigInt(steps.length),
+      BigInt(options.cloneFlags | SIGCHLD),
+      BigInt(statusWrite),
+      ...(["write", "exit_group", "clone", "rt_sigprocmask"] as const).map((call) => BigInt(systemCallNumber(call))),
+      ...libcFunctions,
+    ]);
+    const pid = Number(compiled(ptr(request)));
+    if (pid < 0) throw new SystemCallError("clone", -pid);
+    const reports = readReports(statusRead);
+    const started = reports.failure.then((failure) => failure && { ...failure, step: steps[failure.index] });
+    return { pid, started, reportedPid: reports.pid };
+  } catch (error) {
+    closeSync(statusRead);
+    throw error;
+  } finally {
+    closeSync(statusWrite);
+    arena.release();
+  }
+}
+
+interface Reports {
+  readonly pid: Promise<number | undefined>;
+  readonly failure: Promise<{ readonly index: number; readonly errno: number } | undefined>;
+}
+
+/** Reads pairs of words up to the end, which comes with execve or with the end of the process. */
+function readReports(fd: number): Reports {
+  const pid = Promise.withResolvers<number | undefined>();
+  async function read() {
+    let rest = new Uint8Array(0);
+    let failure: { readonly index: number; readonly errno: number } | undefined;
+    for await (const chunk of Bun.file(fd).stream()) {
+      rest = Uint8Array.from([...rest, ...chunk]);
+      for (; rest.byteLength >= 16; rest = rest.slice(16)) {
+        const [first, second] = [...new BigInt64Array(rest.buffer, 0, 2)].map(Number) as [number, number];
+        if (first === pidMark) pid.resolve(second);
+        else failure ??= { index: first, errno: second };
+      }
+    }
+    return failure;
+  }
+  const failure = read().finally(() => {
+    pid.resolve(undefined);
+    closeSync(fd);
+  });
+  return { pid: pid.promise, failure };
+}
+
+function encodeSteps(steps: readonly Step[], arena: Arena): bigint[] {
+  const indexes = new Map(steps.map((step, index) => [step, index]));
+  return steps.flatMap((step) => {
+    let references = 0n;
+    const args = Array.from({ length: 6 }, (_, position) => {
+      const argument = step.args[position] ?? 0;
+      if (typeof argument === "object" && "resultOf" in argument) references |= 1n << BigInt(position);
+      return encodeArgument(argument, arena, indexes);
+    });
+    const tolerate = (step.tolerate ?? []).reduce((mask, name) => mask | (1n << BigInt(errnos[name])), 0n);
+    const words = [BigInt(systemCallNumber(step.call)), ...args, references, tolerate, BigInt(step.skip ?? 0)];
+    if (words.length !== wordsPerStep) throw new Error("a step has a fixed size");
+    return words;
+  });
+}
+
+function encodeArgument(argument: Argument, arena: Arena, indexes: ReadonlyMap<Step, number>): bigint {
+  if (typeof argument === "bigint") return argument;
+  if (typeof argument === "number") return BigInt(argument);
+  if (typeof argument === "string") return arena.string(argument);
+  if (argument instanceof Uint8Array) return arena.bytes(argument);
+  if ("words" in argument) {
+    return arena.words(argument.words.map((word) => encodeArgument(word, arena, indexes)));
+  }
+  const index = indexes.get(argument.resultOf);
+  if (index === undefined) throw new Error(`step refers to one that is not in the program: ${argument.resultOf.what}`);
+  return BigInt(index);
+}

@@ -1,0 +1,213 @@
+/** Image archives: what `docker save` writes, and OCI layouts. */
+import { closeSync, createReadStream, createWriteStream, openSync, readSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { createGunzip } from "node:zlib";
+import { RuntimeError } from "../types.ts";
+import { type ParsedManifest, parseManifest } from "./manifest.ts";
+import { applyExtensions, blockBytes, cString, paddedSize, parseHeader, parsePax } from "#lib/tar/index.ts";
+
+export interface ArchivedImage {
+  readonly names: readonly string[];
+  readonly manifest: ParsedManifest & { readonly text: string };
+}
+
+interface Member {
+  readonly offset: number;
+  readonly size: number;
+}
+
+const documentBytesMax = 8 * 1024 * 1024;
+
+export class ImageArchive implements Disposable {
+  readonly #path: string;
+  readonly #temporary: string;
+  readonly #members: ReadonlyMap<string, Member>;
+  /** Docker's archives name layers by path. This adds the digests that their manifest lacks. */
+  readonly #aliases = new Map<string, string>();
+
+  private constructor(path: string, temporary: string) {
+    this.#path = path;
+    this.#temporary = temporary;
+    this.#members = indexMembers(path);
+  }
+
+  /** `temporary` is an empty directory for the inflated copy of a compressed archive. */
+  static async open(path: string, temporary: string): Promise<ImageArchive> {
+    try {
+      const plain = isGzip(path) ? await inflate(path, join(temporary, "archive.tar")) : path;
+      return new ImageArchive(plain, temporary);
+    } catch (error) {
+      rmSync(temporary, { recursive: true, force: true });
+      if (error instanceof RangeError) throw malformed(error.message);
+      throw error;
+    }
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#temporary, { recursive: true, force: true });
+  }
+
+  async images(): Promise<readonly ArchivedImage[]> {
+    if (this.#members.has("manifest.json")) return this.#dockerImages();
+    if (this.#members.has("index.json")) return this.#layoutImages();
+    throw malformed("neither manifest.json nor index.json is in the archive");
+  }
+
+  /** A small blob by digest. */
+  async text(digest: string): Promise<string> {
+    return (await this.#document(this.#blobPath(digest))).toString();
+  }
+
+  blob(digest: string): ReadableStream<Uint8Array> {
+    return readRange(this.#path, this.#member(this.#blobPath(digest)));
+  }
+
+  async #layoutImages(): Promise<readonly ArchivedImage[]> {
+    const index = parseManifest((await this.#document("index.json")).toString());
+    if (index.type !== "index") throw malformed("index.json is no index");
+    return Promise.all(
+      index.manifests.map(async ({ digest, annotations }) => {
+        const text = await this.text(digest);
+        // The annotation holds a bare tag or a full name, depending on the tool. A bare tag names no image.
+        const candidates = [
+          annotations["io.containerd.image.name"],
+          annotations["org.opencontainers.image.ref.name"],
+        ].filter((name) => name?.includes("/") || name?.includes(":"));
+        return { names: candidates.slice(0, 1) as string[], manifest: { ...parseManifest(text), text } };
+      }),
+    );
+  }
+
+  async #dockerImages(): Promise<readonly ArchivedImage[]> {
+    const entries = JSON.parse((await this.#document("manifest.json")).toString()) as readonly {
+      readonly Config: string;
+      readonly RepoTags: readonly string[] | null;
+      readonly Layers: readonly string[];
+    }[];
+    return Promise.all(
+      entries.map(async (entry) => {
+        const bytes = await this.#document(entry.Config);
+        const configDigest = `sha256:${new Bun.CryptoHasher("sha256").update(bytes).digest("hex")}`;
+        this.#aliases.set(configDigest, entry.Config);
+        const diffIds = (JSON.parse(bytes.toString()) as { rootfs: { diff_ids: string[] } }).rootfs.diff_ids;
+        const layers = entry.Layers.map((path, index) => {
+          const digest = diffIds[index] ?? "";
+          this.#aliases.set(digest, path);
+          return { mediaType: "", digest, size: 0, annotations: {} };
+        });
+        const config = { mediaType: "", digest: configDigest, size: bytes.byteLength, annotations: {} };
+        return {
+          names: entry.RepoTags ?? [],
+          manifest: { type: "manifest" as const, manifest: { config, layers }, text: "" },
+        };
+      }),
+    );
+  }
+
+  #blobPath(digest: string): string {
+    return this.#aliases.get(digest) ?? `blobs/${digest.replace(":", "/")}`;
+  }
+
+  #member(path: string): Member {
+    const member = this.#members.get(path);
+    if (!member) throw malformed(`${path} is missing`);
+    return member;
+  }
+
+  async #document(path: string): Promise<Buffer> {
+    const { offset, size } = this.#member(path);
+    if (size > documentBytesMax) throw malformed(`${path} is too large`);
+    return Buffer.from(
+      await Bun.file(this.#path)
+        .slice(offset, offset + size)
+        .arrayBuffer(),
+    );
+  }
+}
+
+/** Reads a part of a file. With Bun 1.4.5, a process whose stdin is a slice of a Bun.file gets the whole file. */
+function readRange(path: string, { offset, size }: Member): ReadableStream<Uint8Array> {
+  const fd = openSync(path, "r");
+  let position = offset;
+  return new ReadableStream({
+    pull(controller) {
+      const buffer = Buffer.alloc(Math.min(chunkBytes, offset + size - position));
+      const length = readSync(fd, buffer, 0, buffer.byteLength, position);
+      if (length === 0) {
+        closeSync(fd);
+        controller.close();
+        return;
+      }
+      position += length;
+      controller.enqueue(buffer.subarray(0, length));
+    },
+    cancel: () => closeSync(fd),
+  });
+}
+
+const chunkBytes = 256 * 1024;
+
+/** Reads headers only. */
+function indexMembers(path: string): ReadonlyMap<string, Member> {
+  const members = new Map<string, Member>();
+  const links: [string, string][] = [];
+  const fd = openSync(path, "r");
+  try {
+    const read = (offset: number, length: number) => {
+      const buffer = Buffer.alloc(length);
+      return readSync(fd, buffer, 0, length, offset) === length ? buffer : undefined;
+    };
+    let pax: ReadonlyMap<string, Uint8Array> = new Map();
+    let gnuName: string | undefined;
+    let gnuLink: string | undefined;
+    for (let offset = 0; ;) {
+      const block = read(offset, blockBytes);
+      const header = block && parseHeader(block);
+      if (!block || !header) break;
+      const content = offset + blockBytes;
+      offset = content + paddedSize(header.size);
+      if (header.type === "pax") pax = parsePax(read(content, header.size) ?? Buffer.alloc(0));
+      else if (header.type === "gnuName") gnuName = cString(read(content, header.size) ?? Buffer.alloc(0));
+      else if (header.type === "gnuLink") gnuLink = cString(read(content, header.size) ?? Buffer.alloc(0));
+      else {
+        const entry = applyExtensions(header, { pax, gnuName, gnuLink });
+        const name = entry.name.replace(/^\.\//, "");
+        if (entry.type === "file") members.set(name, { offset: content, size: entry.size });
+        // docker save shares equal layers by links, symbolic ones being relative.
+        if (entry.type === "hardlink") links.push([name, entry.linkName.replace(/^\.\//, "")]);
+        if (entry.type === "symlink") links.push([name, join(name, "..", entry.linkName)]);
+        offset = content + paddedSize(entry.size);
+        pax = new Map();
+        gnuName = gnuLink = undefined;
+      }
+    }
+  } finally {
+    closeSync(fd);
+  }
+  for (const [name, target] of links) {
+    const member = members.get(target);
+    if (member) members.set(name, member);
+  }
+  return members;
+}
+
+function isGzip(path: string): boolean {
+  const fd = openSync(path, "r");
+  try {
+    const head = Buffer.alloc(2);
+    readSync(fd, head, 0, 2, 0);
+    return head[0] === 0x1f && head[1] === 0x8b;
+  } finally {
+    closeSync(fd);
+  }
+}
+
+async function inflate(from: string, to: string): Promise<string> {
+  await pipeline(createReadStream(from), createGunzip(), createWriteStream(to));
+  return to;
+}
+
+function malformed(detail: string): RuntimeError {
+  return new RuntimeError("ImagePullFailed", `malformed image archive: ${detail}`);
+}

@@ -1,0 +1,92 @@
+/** Files by their digest: the original form of images that were loaded here or copied from other nodes. */
+import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { digestMismatch, type Descriptor } from "./manifest.ts";
+import { digestPattern } from "./reference.ts";
+import type { ImageStore } from "./store.ts";
+
+export type BlobDescriptor = Pick<Descriptor, "digest" | "size">;
+
+/** The blobs of one image that has no record yet. They are not collected until this object is disposed. */
+export interface BlobLease extends Disposable {
+  /** Whether the blob is there already. */
+  holds(digest: string): boolean;
+  /** With `expected`, other content is refused with ImagePullFailed. */
+  add(content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, expected?: string): Promise<BlobDescriptor>;
+}
+
+export class Blobs {
+  readonly #directory: string;
+  readonly #store: Pick<ImageStore, "temporary" | "discard" | "list">;
+  readonly #leases = new Set<Set<string>>();
+
+  constructor(directory: string, store: Pick<ImageStore, "temporary" | "discard" | "list">) {
+    this.#directory = directory;
+    this.#store = store;
+  }
+
+  start(): void {
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    this.collect();
+  }
+
+  get(digest: string): Bun.BunFile | undefined {
+    return digestPattern.test(digest) && existsSync(this.#pathOf(digest)) ? Bun.file(this.#pathOf(digest)) : undefined;
+  }
+
+  lease(): BlobLease {
+    const digests = new Set<string>();
+    this.#leases.add(digests);
+    return {
+      holds: (digest) => this.get(digest) !== undefined && digests.add(digest).has(digest),
+      add: (content, expected) => this.#add(content, expected, digests),
+      [Symbol.dispose]: () => {
+        this.#leases.delete(digests);
+        this.collect();
+      },
+    };
+  }
+
+  /** Other nodes ask only for images that have a name. */
+  collect(): void {
+    const named = this.#store.list().flatMap(({ repoTags, blobs = [] }) => (repoTags.length > 0 ? blobs : []));
+    const needed = new Set([...named, ...[...this.#leases].flatMap((digests) => [...digests])]);
+    for (const hex of readdirSync(this.#directory)) {
+      if (!needed.has(`sha256:${hex}`)) this.#store.discard(join(this.#directory, hex));
+    }
+  }
+
+  async #add(
+    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    expected: string | undefined,
+    leased: Set<string>,
+  ): Promise<BlobDescriptor> {
+    const directory = this.#store.temporary();
+    try {
+      const path = join(directory, "blob");
+      await using file = await open(path, "w", 0o600);
+      const hasher = new Bun.CryptoHasher("sha256");
+      let size = 0;
+      for await (const chunk of content) {
+        hasher.update(chunk);
+        size += chunk.byteLength;
+        await file.writeFile(chunk);
+      }
+      const digest = `sha256:${hasher.digest("hex")}`;
+      if (expected !== undefined && digest !== expected) throw digestMismatch(expected, digest);
+      leased.add(digest);
+      if (this.get(digest) === undefined) {
+        await file.datasync();
+        renameSync(path, this.#pathOf(digest));
+      }
+      return { digest, size };
+    } finally {
+      this.#store.discard(directory);
+    }
+  }
+
+  #pathOf(digest: string): string {
+    return join(this.#directory, digest.slice("sha256:".length));
+  }
+}

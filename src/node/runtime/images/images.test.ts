@@ -1,0 +1,367 @@
+import { describe, expect, test } from "bun:test";
+import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { findProgram } from "#test/conformance/runtime/packages.ts";
+import {
+  buildImage,
+  type Bytes,
+  createService,
+  directory,
+  failure,
+  fakeRegistry,
+  manifestOf,
+  scratch,
+  serveImage,
+  sha256,
+  tarOf,
+} from "#test/support/registry.ts";
+import { getExtendedAttribute } from "#lib/linux/io.ts";
+
+const isRoot = process.getuid?.() === 0;
+if (!isRoot) console.log("skipped: unpacking image layers needs root");
+
+const registryProgram = findProgram({
+  name: "docker-registry",
+  package: "docker-registry",
+  path: "usr/bin/docker-registry",
+});
+
+/** Where an archive's closing blocks of zeros start. */
+function endOfEntries(tar: Bytes): number {
+  const last = tar.findLastIndex((byte) => byte !== 0);
+  return Math.ceil((last + 1) / 512) * 512;
+}
+
+describe.skipIf(!isRoot)("images", () => {
+  test("a pull verifies, unpacks with owners and links, and knows how to run", async () => {
+    const tar = tarOf(
+      `mkdir -p bin srv; printf app > bin/app; chown 12:34 bin/app; chmod 4751 bin/app; ln bin/app srv/hard; ln -s ../bin/app srv/soft;
+       mkfifo srv/pipe; mkdir -m 1777 tmp; touch -d @1000000000 bin/app; setfattr -n user.note -v hello bin/app 2>/dev/null || true`,
+    );
+    const image = buildImage([tar]);
+    const { content, manifest } = serveImage(image);
+    using registry = fakeRegistry(content);
+    const path = scratch();
+    const service = createService(path);
+    const id = await service.pull(`${registry.host}/x:1`, {});
+    expect(id).toBe(sha256(image.config));
+    const name = `${registry.host}/x`;
+    expect(await service.status(`${name}:1`)).toEqual({
+      id,
+      repoTags: [`${name}:1`],
+      repoDigests: [`${name}@${sha256(manifest)}`],
+      sizeBytes: 3,
+      pinned: false,
+      user: "app",
+      tcpPorts: [80, 9000],
+    });
+    expect((await service.status(`${name}@${sha256(manifest)}`))?.id).toBe(id);
+    expect((await service.status(id.slice(7, 19)))?.id).toBe(id);
+    const found = service.find(`${name}:1`)!;
+    expect(found.process).toEqual({
+      entrypoint: ["/bin/app"],
+      cmd: ["serve"],
+      env: ["A=b"],
+      workingDirectory: "/srv",
+      user: "app",
+      stopSignal: "SIGINT",
+    });
+    const root = join(path, "layers", String(found.layers[0]));
+    const app = statSync(join(root, "bin/app"));
+    expect([app.mode & 0o7777, app.uid, app.gid, app.mtimeMs, app.nlink]).toEqual([0o4751, 12, 34, 1e12, 2]);
+    expect(statSync(join(root, "srv/hard")).ino).toBe(app.ino);
+    expect(lstatSync(join(root, "srv/soft")).isSymbolicLink()).toBe(true);
+    expect(lstatSync(join(root, "srv/pipe")).isFIFO()).toBe(true);
+    expect(statSync(join(root, "tmp")).mode & 0o7777).toBe(0o1777);
+    expect(createService(path).find(id)?.layers).toEqual(found.layers);
+  });
+
+  test("GNU and ustar archives, long names, zstd and no compression", async () => {
+    const long = `${"d".repeat(90)}/${"e".repeat(90)}/${"f".repeat(120)}`;
+    const script = `mkdir -p ${long.slice(0, 181)}; echo deep > ${long}`;
+    for (const [format, compress] of [
+      ["gnu", (tar: Bytes) => new Uint8Array(Bun.zstdCompressSync(tar))],
+      ["pax", (tar: Bytes) => tar],
+      ["gnu", (tar: Bytes) => Bun.gzipSync(tar)],
+    ] as const) {
+      const { content } = serveImage(buildImage([tarOf(script, format)], compress));
+      using registry = fakeRegistry(content);
+      const path = scratch();
+      const service = createService(path);
+      await service.pull(`${registry.host}/x:1`, {});
+      expect(readFileSync(join(path, "layers/1", long), "utf8")).toBe("deep\n");
+    }
+  });
+
+  test.each(["gnu", "pax"])("files with holes and times before 1970 in %s archives", async (format) => {
+    const original = join(scratch(), "holes");
+    // So many regions that their map needs several blocks.
+    const script = `for n in $(seq 70); do echo $n >> holes; truncate -s $((n * 16384)) holes; done
+      cp holes ${original}; echo last > old; touch -d 1960-01-01 old`;
+    const tar = tarOf(script, format, "--sparse holes old");
+    expect(tar.byteLength).toBeLessThan(statSync(original).size);
+    using registry = fakeRegistry(serveImage(buildImage([tar])).content);
+    const path = scratch();
+    await createService(path).pull(`${registry.host}/x:1`, {});
+    expect(sha256(readFileSync(join(path, "layers/1/holes")))).toBe(sha256(readFileSync(original)));
+    expect(readFileSync(join(path, "layers/1/old"), "utf8")).toBe("last\n");
+  });
+
+  test("whiteouts become overlay's: a removed name, an opaque directory", async () => {
+    const upper = tarOf("mkdir -p a b; touch a/.wh.gone b/.wh..wh..opq b/new");
+    const { content } = serveImage(buildImage([tarOf("mkdir a b; echo 1 > a/gone; echo 2 > b/old"), upper]));
+    using registry = fakeRegistry(content);
+    const path = scratch();
+    const service = createService(path);
+    await service.pull(`${registry.host}/x:1`, {});
+    const [, top] = service.find(`${registry.host}/x:1`)!.layers;
+    const root = join(path, "layers", String(top));
+    const whiteout = lstatSync(join(root, "a/gone"));
+    expect([whiteout.isCharacterDevice(), whiteout.rdev]).toEqual([true, 0]);
+    expect(getExtendedAttribute(join(root, "b"), "trusted.overlay.opaque")).toEqual(new Uint8Array(Buffer.from("y")));
+    expect(readdirSync(join(root, "b"))).toEqual(["new"]);
+  });
+
+  test("names that lead out are refused, and links cannot be followed out", async () => {
+    const outside = join(directory, "outside");
+    mkdirSync(outside, { recursive: true });
+    const evil = (name: string) => {
+      const tar = Buffer.from(tarOf("echo bad > victim"));
+      const at = tar.indexOf("./victim");
+      tar.fill(0, at, at + 100);
+      tar.write(name, at);
+      tar.fill(0x20, at + 148, at + 156);
+      const sum = tar.subarray(at, at + 512).reduce((total, byte) => total + byte, 0);
+      tar.write(`${sum.toString(8).padStart(6, "0")}\0 `, at + 148);
+      return new Uint8Array(tar);
+    };
+    const traversal = serveImage(buildImage([evil("../../escape")]));
+    using registry = fakeRegistry(traversal.content);
+    const error = await failure(createService().pull(`${registry.host}/x:1`, {}));
+    expect(error).toMatchObject({ type: "ImagePullFailed", message: expect.stringContaining("refused name") });
+
+    const link = tarOf(`ln -s ${outside} out`);
+    const through = serveImage(
+      buildImage(
+        [new Uint8Array(Buffer.concat([link.subarray(0, endOfEntries(link)), evil("out/escape")]))],
+        (tar) => tar,
+      ),
+    );
+    using second = fakeRegistry(through.content);
+    await createService()
+      .pull(`${second.host}/x:1`, {})
+      .catch(() => undefined);
+    expect(readdirSync(outside)).toEqual([]);
+  });
+
+  test("wrong digests are refused: manifest, configuration, layer, diff id", async () => {
+    const image = buildImage([tarOf("echo good > file")]);
+    const { content } = serveImage(image);
+    const layer = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
+    const lies: [string, string | Uint8Array][] = [
+      [`/v2/x/blobs/${sha256(image.config)}`, `${image.config} `],
+      [layer, Bun.gzipSync(tarOf("touch file", "ustar"))],
+    ];
+    for (const [path, body] of lies) {
+      using registry = fakeRegistry(new Map([...content, [path, { body }]]));
+      const store = scratch();
+      const service = createService(store);
+      expect((await failure(service.pull(`${registry.host}/x:1`, {}))).message).toContain("content digest mismatch");
+      expect(await service.list()).toEqual([]);
+      expect(readdirSync(join(store, "layers"))).toEqual([]);
+    }
+    using registry = fakeRegistry(content);
+    const wrong = `${registry.host}/x@sha256:${"0".repeat(64)}`;
+    expect((await failure(createService().pull(wrong, {}))).message).toContain("not found");
+  });
+
+  test("an index: the manifest for this machine", async () => {
+    const image = buildImage([tarOf("echo mine > file")]);
+    const { content, manifest } = serveImage(image);
+    const architecture = process.arch === "x64" ? "amd64" : "arm64";
+    const entry = (digest: string, platform: object) => ({ mediaType: "", digest, size: 1, platform });
+    const index = (entries: unknown[]) => JSON.stringify({ schemaVersion: 2, manifests: entries });
+    const other = entry(`sha256:${"1".repeat(64)}`, { os: "linux", architecture: "s390x" });
+    content.set("/v2/x/manifests/multi", {
+      body: index([other, entry(sha256(manifest), { os: "linux", architecture })]),
+    });
+    content.set("/v2/x/manifests/foreign", { body: index([other]) });
+    using registry = fakeRegistry(content);
+    const service = createService();
+    expect(await service.pull(`${registry.host}/x:multi`, {})).toBe(sha256(image.config));
+    expect((await failure(service.pull(`${registry.host}/x:foreign`, {}))).message).toContain("no match for platform");
+  });
+
+  test("token authentication, and credentials stay with their registry across redirects", async () => {
+    const image = buildImage([tarOf("echo secret > file")]);
+    const { content } = serveImage(image);
+    using storage = fakeRegistry(content);
+    using registry = fakeRegistry(content);
+    registry.state.token = "t0k3n";
+    const blob = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
+    registry.state.redirects.set(blob, `http://${storage.host}${blob}`);
+    await createService().pull(`${registry.host}/x:1`, { auth: { username: "u", password: "p" } });
+    const basic = `Basic ${Buffer.from("u:p").toString("base64")}`;
+    expect(registry.state.requests).toContain(`${basic} /token`);
+    expect(storage.state.requests).toEqual([`- ${blob}`]);
+  });
+
+  test("errors: not found, refused, denied, bad names", async () => {
+    using registry = fakeRegistry(new Map());
+    const service = createService();
+    const missing = await failure(service.pull(`${registry.host}/x:1`, {}));
+    expect(missing.message).toBe(`failed to pull image "${registry.host}/x:1": ${registry.host}/x:1: not found`);
+    const refused = await failure(service.pull("127.0.0.1:1/x:1", {}));
+    expect(refused).toMatchObject({ type: "ImagePullFailed", message: expect.stringContaining("connection refused") });
+    expect((await failure(service.pull("UPPER/case", {}))).type).toBe("InvalidImageName");
+  });
+
+  test("concurrent pulls share the work; one that is given up does not harm the other", async () => {
+    const image = buildImage([tarOf("echo shared > file")]);
+    const { content } = serveImage(image);
+    using registry = fakeRegistry(content);
+    const blob = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
+    const { promise, resolve: release } = Promise.withResolvers<void>();
+    registry.state.hold.set(blob, promise);
+    const service = createService();
+    const controller = new AbortController();
+    const given = service.pull(`${registry.host}/x:1`, { signal: controller.signal });
+    const kept = service.pull(`${registry.host}/x:1`, {});
+    controller.abort(new Error("no longer wanted"));
+    await expect(given).rejects.toThrow("no longer wanted");
+    release();
+    expect(await kept).toBe(sha256(image.config));
+    expect(registry.state.requests.filter((line) => line.endsWith(blob))).toHaveLength(1);
+  });
+
+  test("removing: layers go with the last image or container that needs them", async () => {
+    const base = tarOf("echo base > base");
+    const first = serveImage(buildImage([base, tarOf("echo one > one")]), "one");
+    const second = serveImage(buildImage([base, tarOf("echo two > two")]), "two");
+    using registry = fakeRegistry(new Map([...first.content, ...second.content]));
+    const path = scratch();
+    let inUse: ReadonlySet<number> = new Set();
+    const service = createService(path, { layersInUse: () => inUse });
+    await service.pull(`${registry.host}/one:1`, {});
+    await service.pull(`${registry.host}/two:1`, {});
+    const layers = () =>
+      readdirSync(join(path, "layers"))
+        .filter((name) => /^\d+$/.test(name))
+        .map(Number)
+        .sort();
+    const [shared, own] = service.find(`${registry.host}/one:1`)!.layers;
+    expect(layers()).toHaveLength(3);
+    inUse = new Set([own!]);
+    await service.remove(`${registry.host}/one:1`);
+    expect(layers()).toHaveLength(3);
+    inUse = new Set();
+    service.collect();
+    expect(layers()).toHaveLength(2);
+    expect(layers()).toContain(shared!);
+    await service.remove((await service.status(`${registry.host}/two:1`))!.id);
+    expect(layers()).toEqual([]);
+    await service.remove("absent:1");
+  });
+
+  test("a crash in the middle leaves nothing that the next start keeps", async () => {
+    const path = scratch();
+    createService(path);
+    mkdirSync(join(path, "layers/7/half"), { recursive: true });
+    mkdirSync(join(path, "tmp/unfinished"));
+    writeFileSync(join(path, "records", "damaged.json"), "{");
+    const service = createService(path);
+    expect(await service.list()).toEqual([]);
+    expect(existsSync(join(path, "layers/7"))).toBe(false);
+    expect(existsSync(join(path, "tmp/unfinished"))).toBe(false);
+  });
+
+  test("archives: docker save and OCI layout, gzipped or not", async () => {
+    const tar = tarOf("echo archived > file");
+    const image = buildImage([tar]);
+    const configName = `${sha256(image.config).slice(7)}.json`;
+    const docker = scratch();
+    mkdirSync(join(docker, "abc"));
+    writeFileSync(join(docker, "abc/layer.tar"), tar);
+    writeFileSync(join(docker, configName), image.config);
+    writeFileSync(
+      join(docker, "manifest.json"),
+      JSON.stringify([{ Config: configName, RepoTags: ["archived:1"], Layers: ["abc/layer.tar"] }]),
+    );
+    Bun.spawnSync(["tar", "-czf", `${docker}.tar.gz`, "-C", docker, "."]);
+    const service = createService();
+    expect(await service.load(`${docker}.tar.gz`)).toEqual(["docker.io/library/archived:1"]);
+    expect((await service.status("archived:1"))?.id).toBe(sha256(image.config));
+
+    const layout = scratch();
+    const blobs = join(layout, "blobs/sha256");
+    mkdirSync(blobs, { recursive: true });
+    const manifest = manifestOf(image, "application/vnd.oci.image.layer.v1.tar+gzip");
+    for (const content of [manifest, image.config, image.layers[0]!.compressed]) {
+      writeFileSync(join(blobs, sha256(content).slice(7)), content);
+    }
+    const annotations = { "org.opencontainers.image.ref.name": "example.com/layout:2" };
+    const index = { schemaVersion: 2, manifests: [{ mediaType: "", digest: sha256(manifest), size: 1, annotations }] };
+    writeFileSync(join(layout, "index.json"), JSON.stringify(index));
+    Bun.spawnSync(["tar", "-cf", `${layout}.tar`, "-C", layout, "index.json", "blobs"]);
+    const other = createService();
+    expect(await other.load(`${layout}.tar`)).toEqual(["example.com/layout:2"]);
+    expect(await other.list()).toHaveLength(1);
+    writeFileSync(join(directory, "no-archive"), "nothing");
+    expect((await failure(other.load(join(directory, "no-archive")))).type).toBe("ImagePullFailed");
+  });
+
+  test.skipIf(registryProgram === undefined)("a real registry", async () => {
+    const data = scratch();
+    const configuration = join(data, "config.yml");
+    writeFileSync(
+      configuration,
+      `version: 0.1\nstorage: {filesystem: {rootdirectory: ${data}/blobs}}\nhttp: {addr: "127.0.0.1:0"}\nlog: {level: info}\n`,
+    );
+    const server = Bun.spawn([registryProgram!, "serve", configuration], { stdout: "ignore", stderr: "pipe" });
+    try {
+      const host = await listeningAddress(server.stderr);
+      const image = buildImage([tarOf("echo one > one"), tarOf("echo two > two")]);
+      const manifest = manifestOf(image, "application/vnd.oci.image.layer.v1.tar+gzip");
+      for (const content of [image.config, ...image.layers.map((layer) => layer.compressed)]) {
+        await push(host, "deep/name", content);
+      }
+      const put = await fetch(`http://${host}/v2/deep/name/manifests/v1`, {
+        method: "PUT",
+        body: manifest,
+        headers: { "content-type": "application/vnd.oci.image.manifest.v1+json" },
+      });
+      expect(put.status).toBe(201);
+      const service = createService();
+      expect(await service.pull(`${host}/deep/name:v1`, {})).toBe(sha256(image.config));
+      expect(await service.pull(`${host}/deep/name@${sha256(manifest)}`, {})).toBe(sha256(image.config));
+      expect(await service.list()).toHaveLength(1);
+      expect((await failure(service.pull(`${host}/deep/name:v2`, {}))).message).toContain("not found");
+    } finally {
+      server.kill();
+      await server.exited;
+    }
+  });
+});
+
+async function push(host: string, name: string, content: string | Uint8Array): Promise<void> {
+  const start = await fetch(`http://${host}/v2/${name}/blobs/uploads/`, { method: "POST" });
+  const target = new URL(start.headers.get("location")!, `http://${host}`);
+  target.searchParams.set("digest", sha256(content));
+  const put = await fetch(target, { method: "PUT", body: content });
+  expect(put.status).toBe(201);
+}
+
+/** The registry says in its log which port it was given. The log is read on, for it must not fill up. */
+function listeningAddress(log: ReadableStream<Uint8Array>): Promise<string> {
+  return new Promise((resolve, reject) => {
+    void (async () => {
+      let text = "";
+      for await (const chunk of log) {
+        text += Buffer.from(chunk).toString();
+        const found = /listening on (127\.0\.0\.1:\d+)/.exec(text);
+        if (found) resolve(found[1]!);
+      }
+      reject(new Error(`the registry ended: ${text}`));
+    })();
+  });
+}

@@ -1,0 +1,36 @@
+import { expect, test } from "bun:test";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { testFolder } from "#test/support/test-folder.ts";
+import { LayeredRoot } from "./layered-root.ts";
+
+function layer(files: Readonly<Record<string, string | { readonly link: string }>>): string {
+  const root = testFolder();
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    if (typeof content === "string") writeFileSync(join(root, path), content);
+    else symlinkSync(content.link, join(root, path));
+  }
+  return root;
+}
+
+test("the topmost layer that has a file decides; a file hides a directory of the same name", () => {
+  const top = layer({ "etc/passwd": "top", usr: "a file" });
+  const root = new LayeredRoot([top, layer({ "etc/passwd": "below", "etc/group": "below", "usr/bin/sh": "" })]);
+  expect(root.find("etc/passwd")?.path).toBe(join(top, "etc/passwd"));
+  expect(root.find("/etc/group")?.stats.isFile()).toBe(true);
+  expect(root.find("usr/bin/sh")).toBeUndefined();
+  expect(root.find("etc/shadow")).toBeUndefined();
+});
+
+test("links are followed within the root, through all layers, also to what does not exist", () => {
+  const root = new LayeredRoot([
+    layer({ "etc/resolv.conf": { link: "../run/systemd/resolve/stub-resolv.conf" }, "a/b": { link: "../loop" } }),
+    layer({ "var/run": { link: "/run" }, loop: { link: "a/b" }, out: { link: "../../../etc" } }),
+  ]);
+  expect(root.resolve("/etc/resolv.conf")).toBe("/run/systemd/resolve/stub-resolv.conf");
+  expect(root.resolve("/var/run/secrets//kubernetes.io/")).toBe("/run/secrets/kubernetes.io");
+  expect(root.resolve("/out/hosts")).toBe("/etc/hosts");
+  expect(root.resolve("/loop/x")).toEndWith("/x");
+  expect(root.resolve("/")).toBe("/");
+});

@@ -1,0 +1,197 @@
+/** Client of the Docker Registry HTTP API v2, for pulls only. */
+import { STATUS_CODES } from "node:http";
+import { getCACertificates } from "node:tls";
+import { type Clock, within } from "#lib/base/index.ts";
+import { RuntimeError } from "../types.ts";
+import { type Descriptor, manifestMediaTypes } from "./manifest.ts";
+import { isLoopback } from "./reference.ts";
+import type { Endpoint, HostTls } from "./registries.ts";
+import { download, type Pace } from "./download.ts";
+
+export interface RegistryClientOptions {
+  readonly clock: Clock;
+  readonly endpoint: Endpoint;
+  /** Token servers and targets of redirects are other hosts, with settings of their own. */
+  readonly tlsOf: (host: string) => HostTls | undefined;
+  readonly pace: Pace;
+  readonly signal: AbortSignal;
+}
+
+const redirectsMax = 5;
+const documentBytesMax = 8 * 1024 * 1024;
+
+/**
+ * Client for one pull from one endpoint. Keeps the token that the registry has issued. Rejects with RuntimeError
+ * `ImageNotFound` or `ImagePullFailed`; the message does not name the image.
+ */
+export class RegistryClient {
+  readonly #options: RegistryClientOptions;
+  #authorization: string | undefined;
+
+  constructor(options: RegistryClientOptions) {
+    this.#options = options;
+  }
+
+  /** The unchanged bytes, because their digest identifies the manifest. */
+  async manifest(tagOrDigest: string): Promise<Uint8Array> {
+    return this.#read(await this.#get(`manifests/${tagOrDigest}`, { accept: manifestMediaTypes.join(", ") }));
+  }
+
+  async document(digest: string): Promise<Uint8Array> {
+    return this.#read(await this.#get(`blobs/${digest}`, {}));
+  }
+
+  /** The stream has at most the size that the descriptor gives. The caller verifies the digest. */
+  async blob({ digest, size }: Descriptor): Promise<ReadableStream<Uint8Array>> {
+    const path = `blobs/${digest}`;
+    const resume = async (offset: number) => {
+      const response = await this.#get(path, { range: `bytes=${offset}-` });
+      if (response.headers.get("content-range")?.startsWith(`bytes ${offset}-`)) return bodyOf(response);
+      return void response.body?.cancel();
+    };
+    return download(bodyOf(await this.#get(path, {})), { ...this.#options, bytesMax: size, resume, failed });
+  }
+
+  async #read(response: Response): Promise<Uint8Array> {
+    const chunks = download(bodyOf(response), { ...this.#options, bytesMax: documentBytesMax, failed });
+    return Buffer.concat(await Array.fromAsync(chunks));
+  }
+
+  async #get(path: string, headers: Readonly<Record<string, string>>): Promise<Response> {
+    const { url: base, repository, mirrorOf } = this.#options.endpoint;
+    const url = new URL(`${base}/${repository}/${path}`);
+    if (mirrorOf !== undefined) url.searchParams.set("ns", mirrorOf);
+    const first = await this.#follow(url, headers);
+    if (first.status !== 401) return check(first, url);
+    void first.body?.cancel();
+    this.#authorization = await this.#authorize(first.headers.get("www-authenticate") ?? "");
+    return check(await this.#follow(url, headers), url);
+  }
+
+  /** Follows redirects itself: credentials go to the registry only, and a redirect to plain HTTP is refused. */
+  async #follow(start: URL, given: Readonly<Record<string, string>>): Promise<Response> {
+    let url = start;
+    for (let count = 0; count <= redirectsMax; count++) {
+      const headers: Record<string, string> = { ...given, "accept-encoding": "identity" };
+      if (this.#authorization && url.origin === start.origin) headers["authorization"] = this.#authorization;
+      const response = await this.#fetch(url, { headers });
+      const location = response.headers.get("location");
+      if (response.status < 300 || response.status >= 400 || !location) return response;
+      await response.body?.cancel();
+      url = this.#allowed(new URL(location, url));
+    }
+    throw failed("too many redirects");
+  }
+
+  async #fetch(url: URL, request: RequestInit): Promise<Response> {
+    const { clock, pace, tlsOf } = this.#options;
+    const giveUp = new AbortController();
+    const signal = AbortSignal.any([this.#options.signal, giveUp.signal]);
+    try {
+      const tls = url.protocol === "https:" ? { tls: tlsOptionsOf(tlsOf(url.host)) } : {};
+      const result = fetch(url, { ...request, ...tls, redirect: "manual", decompress: false, signal });
+      const response = await within(clock, pace.periodMs, { result, late: undefined });
+      if (response !== undefined) return response;
+      giveUp.abort();
+      throw new Error(`no answer within ${pace.periodMs / 1000} s`);
+    } catch (error) {
+      this.#options.signal.throwIfAborted();
+      const why = describeNetworkError(error, url);
+      throw failed(`failed to do request: Get "${url.origin}${url.pathname}": ${why}`, error);
+    }
+  }
+
+  async #authorize(challenge: string): Promise<string> {
+    const { credentials, repository } = this.#options.endpoint;
+    const login = credentials && "username" in credentials ? credentials : undefined;
+    const basic = login && `Basic ${Buffer.from(`${login.username}:${login.password}`).toString("base64")}`;
+    const scheme = challenge.split(" ", 1)[0]?.toLowerCase();
+    if (scheme === "basic") {
+      if (!basic) throw denied("no basic auth credentials");
+      return basic;
+    }
+    if (scheme !== "bearer") throw denied(`unknown authentication scheme ${JSON.stringify(scheme)}`);
+    const { realm = "", service, scope = `repository:${repository}:pull` } = parseChallenge(challenge);
+    if (!URL.canParse(realm)) throw denied("the registry names no token server");
+    const url = this.#allowed(new URL(realm));
+    const wanted = { ...(service ? { service } : {}), scope };
+    if (credentials && "identityToken" in credentials) {
+      const grant = { grant_type: "refresh_token", refresh_token: credentials.identityToken, client_id: "kubun" };
+      return this.#token(url, { method: "POST", body: new URLSearchParams({ ...wanted, ...grant }) });
+    }
+    for (const [name, value] of Object.entries(wanted)) url.searchParams.set(name, value);
+    return this.#token(url, { headers: basic ? { authorization: basic } : {} });
+  }
+
+  async #token(url: URL, request: RequestInit): Promise<string> {
+    const response = await this.#fetch(url, request);
+    const bytes = await this.#read(response);
+    if (!response.ok) throw denied(`failed to fetch token: unexpected status: ${response.status}`);
+    const body = (await new Response(bytes).json().catch(() => null)) as Record<string, unknown> | null;
+    const token = body?.["token"] ?? body?.["access_token"];
+    if (typeof token !== "string") throw denied("the token server gave no token");
+    return `Bearer ${token}`;
+  }
+
+  /** Plain HTTP needs a loopback address, or an endpoint for which the administrator has chosen it. */
+  #allowed(url: URL): URL {
+    const { hostname, protocol } = new URL(this.#options.endpoint.url);
+    const isPlainAllowed = isLoopback(url.hostname) || (protocol === "http:" && !isLoopback(hostname));
+    if (url.protocol === "https:" || (url.protocol === "http:" && isPlainAllowed)) return url;
+    throw failed(`refusing to speak ${url.protocol}// with ${url.hostname}`);
+  }
+}
+
+function check(response: Response, url: URL): Response {
+  const { status } = response;
+  if (status === 200 || status === 206) return response;
+  void response.body?.cancel();
+  const blob = /\/blobs\/([^/]+)$/.exec(url.pathname)?.[1];
+  if (status === 404 && blob) throw failed(`the registry has the manifest, but not its blob ${blob}`);
+  if (status === 404) throw new RuntimeError("ImageNotFound", "not found");
+  if (status === 401 || status === 403) throw denied("authorization failed");
+  throw failed(
+    `unexpected status from GET request to ${url.origin}${url.pathname}: ${status} ${STATUS_CODES[status] ?? ""}`,
+  );
+}
+
+const bodyOf = (response: Response): ReadableStream<Uint8Array> => response.body ?? new Blob([]).stream();
+
+function failed(detail: string, cause?: unknown): RuntimeError {
+  return new RuntimeError("ImagePullFailed", detail, cause);
+}
+
+function denied(detail: string): RuntimeError {
+  return failed(`pull access denied, repository does not exist or may require authorization: ${detail}`);
+}
+
+let machineAuthorities: readonly string[] | undefined;
+
+/** Bun trusts only its own list by default, but administrators add their authorities to that of the machine. */
+function tlsOptionsOf(tls: HostTls | undefined): Bun.TLSOptions {
+  machineAuthorities ??= [...new Set([...getCACertificates("system"), ...getCACertificates("default")])];
+  const { ca, cert, key, skipsVerification = false } = tls ?? {};
+  return {
+    ca: [...(ca === undefined ? [] : [ca]), ...machineAuthorities],
+    ...(cert === undefined || key === undefined ? {} : { cert, key }),
+    rejectUnauthorized: !skipsVerification,
+  };
+}
+
+export function parseChallenge(challenge: string): Readonly<Record<string, string>> {
+  return Object.fromEntries([...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]));
+}
+
+function describeNetworkError(error: unknown, url: URL): string {
+  const { code = "", message } = error as NodeJS.ErrnoException;
+  if (code === "ConnectionRefused" || code === "ECONNREFUSED")
+    return `dial tcp ${url.host}: connect: connection refused`;
+  if (code === "ENOTFOUND" || code === "DNSException") return `dial tcp: lookup ${url.hostname}: no such host`;
+  if (/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(code)) {
+    return "x509: certificate signed by unknown authority; name the authority as ca_file in registries.yaml";
+  }
+  if (/WRONG_VERSION_NUMBER|EPROTO/.test(code)) {
+    return "server gave HTTP response to HTTPS client; allow that with an http:// endpoint in registries.yaml";
+  }
+  return message;
+}

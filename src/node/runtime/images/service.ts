@@ -1,0 +1,366 @@
+/** Pulls, loads, builds and copies images into the store. */
+import { join } from "node:path";
+import type { World } from "#lib/base/index.ts";
+import type { ImageProcessConfig } from "../embedded/process-spec.ts";
+import type { DirectoryAttributes } from "../embedded/records.ts";
+import { type ImageService, type ImageStatus, type RegistryAuth, RuntimeError } from "../types.ts";
+import {
+  choosePlatform,
+  type Descriptor,
+  digestMismatch,
+  formatManifest,
+  type ImageManifest,
+  parseManifest,
+  type Platform,
+} from "./manifest.ts";
+import type { BlobSource, ImportOptions, LoadOptions, OwnImages, TaggedImage } from "./own-images.ts";
+import { formatReference, localRegistry, parseReference, type Reference, referenceName } from "./reference.ts";
+import { endpointsOf, noRegistries, type Registries, settingsOf } from "./registries.ts";
+import { ImageArchive } from "./archive.ts";
+import { type BlobDescriptor, type BlobLease, Blobs } from "./blobs.ts";
+import { selfTar } from "./build-self.ts";
+import { defaultPace, type Pace } from "./download.ts";
+import { Layers } from "./layers.ts";
+import { RegistryClient } from "./registry.ts";
+import { type ImageRecord, ImageStore, statusOf } from "./store.ts";
+
+export interface EmbeddedImagesOptions {
+  readonly world: World;
+  readonly directory: string;
+  readonly agentCommand: readonly string[];
+  /** Layers of existing containers. */
+  readonly layersInUse: () => ReadonlySet<number>;
+  /** Called for each pull. Default: no mirrors and no settings. */
+  readonly registries?: (() => Registries) | undefined;
+  /** How slow a registry may be. */
+  readonly pace?: Pace;
+}
+
+export type EmbeddedImages = ImageService & OwnImages;
+
+export interface FoundImage {
+  readonly id: string;
+  readonly repoDigests: readonly string[];
+  readonly layers: readonly number[];
+  readonly process: ImageProcessConfig;
+  readonly directories?: readonly DirectoryAttributes[];
+}
+
+const selfReference = `${localRegistry}/agent:latest`;
+const documentBytesMax = 8 * 1024 * 1024;
+
+interface Naming {
+  readonly repoTags: readonly string[];
+  readonly isCopy: boolean;
+  /** The blobs of the layers have not been unpacked yet. */
+  readonly mustProveLayers: boolean;
+}
+
+interface SharedPull {
+  readonly result: Promise<string>;
+  readonly controller: AbortController;
+  waiting: number;
+}
+
+export class EmbeddedImageService implements EmbeddedImages {
+  readonly architecture = hostPlatform().architecture;
+  readonly #options: EmbeddedImagesOptions;
+  readonly #store: ImageStore;
+  readonly #blobs: Blobs;
+  readonly #layers: Layers;
+  readonly #pulls = new Map<string, SharedPull>();
+
+  constructor(options: EmbeddedImagesOptions) {
+    this.#options = options;
+    this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
+    this.#blobs = new Blobs(join(options.directory, "blobs"), this.#store);
+    this.#layers = new Layers(this.#store, options.agentCommand);
+  }
+
+  start(): void {
+    this.#store.load();
+    this.#blobs.start();
+  }
+
+  /** Finds by any name or id that the API may show. */
+  find(reference: string): FoundImage | undefined {
+    return this.#find(reference);
+  }
+
+  readFile(image: FoundImage, path: string): string {
+    return this.#store.readFile(image.layers, path);
+  }
+
+  /** Removes layers that only removed containers used. */
+  collect(): void {
+    this.#store.collect();
+  }
+
+  async status(reference: string): Promise<ImageStatus | undefined> {
+    const image = this.#find(reference);
+    return image && statusOf(image);
+  }
+
+  async list(): Promise<readonly ImageStatus[]> {
+    return this.#store.list().map(statusOf);
+  }
+
+  async remove(reference: string): Promise<void> {
+    const byId = this.#store.findById(reference);
+    if (byId) this.#store.remove(byId.id);
+    else {
+      const name = formatReference(parseReference(reference));
+      const image = this.#store.findByName(name);
+      if (image) this.#store.untag(image.id, name);
+    }
+    this.#blobs.collect();
+    await this.#store.deleted();
+  }
+
+  #find(reference: string): ImageRecord | undefined {
+    return this.#store.findById(reference) ?? this.#store.findByName(formatReference(parseReference(reference)));
+  }
+
+  /** Concurrent pulls of one name share the download. It is aborted when the last of them is aborted. */
+  async pull(text: string, options: { readonly auth?: RegistryAuth; readonly signal?: AbortSignal }): Promise<string> {
+    const reference = parseReference(text);
+    const { auth, signal } = options;
+    signal?.throwIfAborted();
+    if (reference.registry === localRegistry) return this.#localOnly(reference);
+    // Credentials are part of the key: a pod without access must not get the image through the pull of another pod.
+    const key = JSON.stringify([formatReference(reference), auth?.username, auth?.password]);
+    let shared = this.#pulls.get(key);
+    if (!shared) {
+      const controller = new AbortController();
+      const result = this.#pull(reference, auth, controller.signal).finally(() => this.#pulls.delete(key));
+      result.catch(() => undefined);
+      shared = { result, controller, waiting: 0 };
+      this.#pulls.set(key, shared);
+    }
+    const pull = shared;
+    pull.waiting++;
+    const leave = () => {
+      if (--pull.waiting === 0) pull.controller.abort(signal?.reason);
+    };
+    try {
+      return await (signal ? Promise.race([pull.result, rejectOnAbort(signal)]) : pull.result);
+    } finally {
+      leave();
+    }
+  }
+
+  /** Images of `kubun.local` have no registry, so with `imagePullPolicy: Always` the local image is used. */
+  #localOnly(reference: Reference): string {
+    const name = formatReference(reference);
+    const image = this.#store.findByName(name);
+    if (image) return image.id;
+    throw new RuntimeError(
+      "ImageNotFound",
+      `image ${name} is on no node, and ${localRegistry} is no registry: load, import or build it first`,
+    );
+  }
+
+  async #pull(reference: Reference, auth: RegistryAuth | undefined, signal: AbortSignal): Promise<string> {
+    const { world, pace = defaultPace } = this.#options;
+    const registries = this.#options.registries?.() ?? noRegistries;
+    const tlsOf = (host: string) => settingsOf(registries, host)?.tls;
+    const name = formatReference(reference);
+    const failures: string[] = [];
+    for (const endpoint of endpointsOf(reference, registries, auth)) {
+      try {
+        const client = new RegistryClient({ clock: world.clock, endpoint, tlsOf, pace, signal });
+        return await this.#pullFrom(client, reference, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!(error instanceof RuntimeError)) throw error;
+        const source = endpoint.mirrorOf === undefined ? "" : `mirror ${new URL(endpoint.url).host}: `;
+        failures.push(`${source}${error.type === "ImageNotFound" ? `${name}: ` : ""}${error.message}`);
+      }
+    }
+    throw new RuntimeError("ImagePullFailed", `failed to pull image "${name}": ${failures.join("; ")}`);
+  }
+
+  async #pullFrom(client: RegistryClient, reference: Reference, signal: AbortSignal): Promise<string> {
+    const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
+    const digest = sha256(top);
+    if (reference.digest !== undefined && digest !== reference.digest) throw digestMismatch(reference.digest, digest);
+    const fetchVerified = async (wanted: Descriptor, fetch: (digest: string) => Promise<Uint8Array>) => {
+      const bytes = await fetch(wanted.digest);
+      const actual = sha256(bytes);
+      if (actual !== wanted.digest) throw digestMismatch(wanted.digest, actual);
+      return bytes;
+    };
+    const manifest = await selectManifest(decode(top), async (chosen) =>
+      decode(await fetchVerified(chosen, (id) => client.manifest(id))),
+    );
+    const config = await fetchVerified(manifest.config, (id) => client.document(id));
+    return this.#layers.install({
+      manifest,
+      config: decode(config),
+      record: {
+        repoTags: reference.digest === undefined ? [formatReference(reference)] : [],
+        repoDigests: [`${referenceName(reference)}@${digest}`],
+      },
+      open: (layer) => client.blob(layer),
+      origin: reference.registry,
+      signal,
+    });
+  }
+
+  async load(path: string, options: LoadOptions = {}): Promise<readonly string[]> {
+    using archive = await ImageArchive.open(path, this.#store.temporary());
+    const names: string[] = [];
+    for (const image of await archive.images()) {
+      using lease = this.#blobs.lease();
+      const manifest =
+        image.manifest.type === "manifest"
+          ? image.manifest.manifest
+          : await selectManifest(image.manifest.text, async (chosen) => archive.text(chosen.digest));
+      const repoTags = image.names.map((name) => formatReference(parseReference(name)));
+      const config = await lease.add(archive.blob(manifest.config.digest), manifest.config.digest);
+      // Archives of Docker do not tell the digests of layers. Their content is checked when they are unpacked.
+      const layers: BlobDescriptor[] = [];
+      for (const { digest } of manifest.layers) layers.push(await lease.add(archive.blob(digest)));
+      const id = await this.#installOwn(lease, { config, layers, repoTags, mustProveLayers: true }, options);
+      names.push(...(repoTags.length > 0 ? repoTags : [id]));
+    }
+    return names;
+  }
+
+  import(path: string, options: ImportOptions & LoadOptions): Promise<string> {
+    return this.#importTar(Bun.file(path).stream(), options);
+  }
+
+  async buildSelf(options: { readonly binary?: string } & LoadOptions = {}): Promise<string> {
+    const { binary = this.#options.agentCommand[0] ?? process.execPath } = options;
+    const config = { Entrypoint: ["agent"], WorkingDir: "/" };
+    return this.#importTar(selfTar(binary), { ...options, reference: selfReference, config });
+  }
+
+  async #importTar(tar: AsyncIterable<Uint8Array>, options: ImportOptions & LoadOptions): Promise<string> {
+    const { config = {}, message } = options;
+    const repoTags = [formatReference(parseReference(options.reference))];
+    using lease = this.#blobs.lease();
+    const blob = await lease.add(tar);
+    using layer = await this.#layers.extract({ origin: localRegistry, open: () => this.#openBlob(blob) });
+    const rootfs = { type: "layers", diff_ids: [layer.diffId] };
+    const history = [message === undefined ? {} : { comment: message }];
+    const text = JSON.stringify({ ...hostPlatform(), config, rootfs, history });
+    const image = { config: await lease.add([Buffer.from(text)]), layers: [blob], repoTags, mustProveLayers: false };
+    return await this.#installOwn(lease, image, options);
+  }
+
+  /** The blobs stay until `onLoaded` has ended, even if the names move to another image meanwhile. */
+  async #installOwn(
+    lease: BlobLease,
+    image: { readonly config: BlobDescriptor; readonly layers: BlobDescriptor[] } & Omit<Naming, "isCopy">,
+    { onLoaded }: LoadOptions,
+  ): Promise<string> {
+    const { digest } = await lease.add([Buffer.from(formatManifest(image))]);
+    const id = await this.#installBlobs(digest, { ...image, isCopy: false });
+    const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
+    await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, digest, sizeBytes })));
+    return id;
+  }
+
+  async copy(...[{ reference, id, digest }, { sources, isOwn }]: Parameters<OwnImages["copy"]>): Promise<void> {
+    using lease = this.#blobs.lease();
+    const fetch = (blob: BlobDescriptor) => fetchBlob(lease, blob, sources);
+    await fetch({ digest, size: documentBytesMax });
+    const { config, layers } = await this.#manifestOf(digest);
+    if (config.digest !== id) throw digestMismatch(id, config.digest);
+    await fetch({ digest: config.digest, size: documentBytesMax });
+    for (const layer of layers) await fetch(layer);
+    await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true });
+  }
+
+  async #installBlobs(digest: string, { repoTags, isCopy, mustProveLayers }: Naming): Promise<string> {
+    const manifest = await this.#manifestOf(digest);
+    const blobs = [digest, manifest.config.digest, ...manifest.layers.map((layer) => layer.digest)];
+    return this.#layers.install({
+      manifest,
+      config: await this.#blobs.get(manifest.config.digest)!.text(),
+      record: { repoTags, repoDigests: [], blobs, copiedTags: isCopy ? repoTags : [] },
+      open: (layer) => this.#openBlob(layer),
+      origin: localRegistry,
+      mustProveLayers,
+    });
+  }
+
+  async #manifestOf(digest: string): Promise<ImageManifest> {
+    const parsed = parseManifest(await this.#blobs.get(digest)!.text());
+    if (parsed.type === "manifest") return parsed.manifest;
+    throw new RuntimeError("ImagePullFailed", "malformed image: an index instead of a manifest");
+  }
+
+  async #openBlob({ digest }: BlobDescriptor): Promise<ReadableStream<Uint8Array>> {
+    return this.#blobs.get(digest)!.stream();
+  }
+
+  blob(digest: string): Blob | undefined {
+    return this.#blobs.get(digest);
+  }
+
+  tags(): ReadonlyMap<string, TaggedImage> {
+    const entries = this.#store
+      .list()
+      .flatMap(({ id, repoTags, copiedTags = [] }) =>
+        repoTags.map((tag) => [tag, { id, isCopy: copiedTags.includes(tag) }] as const),
+      );
+    return new Map(entries);
+  }
+}
+
+/** A source that fails moves to the end of `sources`, so that the next blob does not wait for it again. */
+async function fetchBlob(lease: BlobLease, blob: BlobDescriptor, sources: BlobSource[]): Promise<void> {
+  if (lease.holds(blob.digest)) return;
+  const failures: string[] = [];
+  while (failures.length < sources.length) {
+    const source = sources[0]!;
+    try {
+      return void (await lease.add(await source.open(blob.digest, blob.size), blob.digest));
+    } catch (error) {
+      // Errors of this machine, such as a full disk, would be the same with every source.
+      if (!(error instanceof RuntimeError)) throw error;
+      failures.push(`${source.name}: ${error.message}`);
+      sources.push(sources.shift()!);
+    }
+  }
+  throw new RuntimeError("ImagePullFailed", failures.join("; ") || "no other node is ready");
+}
+
+async function selectManifest(text: string, fetch: (chosen: Descriptor) => Promise<string>): Promise<ImageManifest> {
+  let parsed = parseManifest(text);
+  // An index may refer to other indexes. The depth is bounded.
+  for (let depth = 0; parsed.type === "index" && depth < 3; depth++) {
+    const wanted = hostPlatform();
+    const chosen = choosePlatform(parsed.manifests, wanted);
+    if (!chosen) {
+      throw new RuntimeError(
+        "ImagePullFailed",
+        `no match for platform in manifest: ${wanted.os}/${wanted.architecture}`,
+      );
+    }
+    parsed = parseManifest(await fetch(chosen));
+  }
+  if (parsed.type === "index") throw new RuntimeError("ImagePullFailed", "malformed image: indexes too deep");
+  return parsed.manifest;
+}
+
+function hostPlatform(): Platform {
+  return { os: "linux", architecture: process.arch === "x64" ? "amd64" : process.arch };
+}
+
+function sha256(bytes: Uint8Array): string {
+  return `sha256:${new Bun.CryptoHasher("sha256").update(bytes).digest("hex")}`;
+}
+
+function decode(bytes: Uint8Array): string {
+  return new TextDecoder().decode(bytes);
+}
+
+function rejectOnAbort(signal: AbortSignal): Promise<never> {
+  return new Promise((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+}

@@ -1,0 +1,137 @@
+/** Pulls through mirrors, over TLS, and from registries that are missing, slow or broken. */
+import { describe, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { until } from "#test/support/eventually.ts";
+import {
+  buildImage,
+  createService,
+  failure,
+  fakeRegistry,
+  scratch,
+  serveImage,
+  sha256,
+  tarOf,
+} from "#test/support/registry.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
+import type { HostTls, Registries } from "./registries.ts";
+
+describe.skipIf(process.getuid?.() !== 0)("sources of images", () => {
+  const image = buildImage([tarOf("head -c 400000 /dev/urandom > file")]);
+  const id = sha256(image.config);
+  const layer = image.layers[0]!.compressed;
+  const layerPath = `/v2/x/blobs/${sha256(layer)}`;
+  const { content } = serveImage(image);
+  const pace = { bytesMin: 1000, periodMs: 3000 };
+  const mirrorsOf = (...endpoints: string[]): Registries["mirrors"] => ({ "*": { endpoints, rewrites: [] } });
+
+  /** Serves the image, but leaves its layer to `sendLayer`. */
+  async function unreliableRegistry(sendLayer: RequestListener) {
+    const server = createServer((request, response) =>
+      request.url === layerPath ? sendLayer(request, response) : response.end(content.get(request.url!)?.body),
+    );
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const name = `127.0.0.1:${(server.address() as AddressInfo).port}/x:1`;
+    return { name, [Symbol.dispose]: () => void server.close().closeAllConnections() };
+  }
+
+  test("a mirror that is down, empty or lying leads to the next one", async () => {
+    using empty = fakeRegistry(new Map());
+    using lying = fakeRegistry(new Map([...content, [layerPath, { body: Bun.gzipSync(tarOf("touch evil")) }]]));
+    using good = fakeRegistry(content);
+    const bad = ["127.0.0.1:1", empty.host, lying.host].map((host) => `http://${host}/v2`);
+    let mirrors = mirrorsOf(...bad);
+    const service = createService(scratch(), { registries: () => ({ mirrors, hosts: {}, usesOnlyMirrors: true }) });
+    expect((await failure(service.pull("example.com/x:1", {}))).message).toMatch(
+      /mirror 127.0.0.1:1: .*connection refused; mirror .*: not found; mirror .*: content digest mismatch/,
+    );
+    mirrors = mirrorsOf(...bad, `http://${good.host}/v2`);
+    expect(await service.pull("example.com/x:1", {})).toBe(id);
+    expect((await service.status(id))?.repoTags).toEqual(["example.com/x:1"]);
+    expect(good.state.requests[0]).toBe("- /v2/x/manifests/1?ns=example.com");
+  });
+
+  test("an own authority and a client certificate", async () => {
+    const time = { nowMs: Date.now(), validDays: 1 };
+    const authority = await createAuthority({ commonName: "registry", ...time });
+    const { certificate: cert, key } = await issueCertificate(authority, {
+      commonName: "both",
+      ipAddresses: ["127.0.0.1"],
+      usages: ["server", "client"],
+      ...time,
+    });
+    const ca = authority.certificate;
+    using open = fakeRegistry(content, { cert, key });
+    using closed = fakeRegistry(content, { cert, key, ca, requestCert: true, rejectUnauthorized: true });
+    using plain = fakeRegistry(content);
+    const pull = (host: string, tls: Partial<HostTls>) => {
+      const hosts = { [host]: { tls: { skipsVerification: false, ...tls } } };
+      const registries = () => ({ mirrors: mirrorsOf(`https://${host}/v2`), hosts, usesOnlyMirrors: true });
+      return createService(scratch(), { registries }).pull("example.com/x:1", {});
+    };
+    expect((await failure(pull(open.host, {}))).message).toContain("signed by unknown authority");
+    expect(await pull(open.host, { skipsVerification: true })).toBe(id);
+    await failure(pull(closed.host, { ca }));
+    expect(await pull(closed.host, { ca, cert, key })).toBe(id);
+    expect((await failure(pull(plain.host, {}))).message).toContain("http:// endpoint");
+  });
+
+  test.concurrent("a download that breaks off goes on where it was", async () => {
+    const offsets: number[] = [];
+    using registry = await unreliableRegistry((request, response) => {
+      const from = Number(/\d+/.exec(request.headers.range ?? "0")![0]);
+      offsets.push(from);
+      const range = { "content-range": `bytes ${from}-${layer.length - 1}/${layer.length}` };
+      response.writeHead(from > 0 ? 206 : 200, { "content-length": layer.length - from, ...range });
+      if (from > 0) response.end(layer.subarray(from));
+      else response.write(layer.subarray(0, 300_000));
+    });
+    const service = createService(scratch(), { pace });
+    expect(await service.pull(registry.name, {})).toBe(id);
+    expect(offsets).toEqual([0, 300_000]);
+  });
+
+  const half = layer.subarray(0, 200_000);
+  const faults: readonly [string, RequestListener, RegExp][] = [
+    ["a truncated layer", (_, response) => response.end(half), /failed to extract layer: unexpected end/],
+    [
+      "a closed connection",
+      (_, response) =>
+        response.writeHead(200, { "content-length": layer.length }).write(half, () => response.destroy()),
+      /unexpected EOF/,
+    ],
+    ["an endless layer", (_, response) => response.end(Buffer.concat([layer, half])), /longer than \d+ bytes/],
+    ["a missing layer", (_, response) => response.writeHead(404).end(), /has the manifest, but not its blob sha256:/],
+    ["a rate limit", (_, response) => response.writeHead(429).end(), /429 Too Many Requests/],
+    ["no answer", () => undefined, /no answer within 3 s/],
+    ["a stalled download", (_, response) => response.write("x"), /less than 1000 bytes came in 3 s/],
+  ];
+  test.concurrent.each(faults)("%s gives a reason, leaves no files, and the next pull works", async (_, fault, why) => {
+    let send = fault;
+    using registry = await unreliableRegistry((request, response) => send(request, response));
+    const path = scratch();
+    const service = createService(path, why.source.endsWith(" s") ? { pace } : {});
+    expect((await failure(service.pull(registry.name, {}))).message).toMatch(why);
+    await until(() => readdirSync(join(path, "tmp")).length === 0);
+    send = (_request, response) => response.end(layer);
+    expect(await createService(path).pull(registry.name, {})).toBe(id);
+  });
+
+  test("a slow registry does not hold up pulls from others", async () => {
+    const wide = serveImage(buildImage([1, 2, 3, 4].map((number) => tarOf(`touch ${number}`))));
+    using slow = fakeRegistry(wide.content);
+    const blobs = [...wide.content.keys()].slice(-4);
+    for (const path of blobs) slow.state.hold.set(path, new Promise(() => undefined));
+    using quick = fakeRegistry(content);
+    const service = createService();
+    const stop = new AbortController();
+    const waiting = service.pull(`${slow.host}/x:1`, { signal: stop.signal });
+    await until(() => slow.state.requests.length === 2 + 3);
+    expect(await service.pull(`${quick.host}/x:1`, {})).toBe(id);
+    expect(slow.state.requests).toHaveLength(2 + 3);
+    stop.abort(new Error("enough"));
+    await expect(waiting).rejects.toThrow("enough");
+  });
+});

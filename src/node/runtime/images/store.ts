@@ -1,0 +1,292 @@
+/**
+ * Images on disk.
+ *
+ * ```
+ * records/<hex of image id>.json   configuration and names of an image; an image exists when its record exists
+ * layers/<n>                       an unpacked layer; short names, since overlayfs takes only 4 KiB of options
+ * layers/<n>.json                  its digest; written last: without it the directory is a leftover
+ * blobs/<hex of digest>            see blobs.ts
+ * tmp/                             unfinished and removed directories; emptied at start
+ * ```
+ */
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readSync,
+  renameSync,
+  rmSync,
+  unlinkSync,
+} from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { formats, refuseNewerFormat, type World } from "#lib/base/index.ts";
+import type { ImageProcessConfig } from "../embedded/process-spec.ts";
+import { readJson, writeJson } from "../embedded/files.ts";
+import type { DirectoryAttributes } from "../embedded/records.ts";
+import { inheritedDirectories, LayeredRoot } from "./layered-root.ts";
+import type { ImageStatus } from "../types.ts";
+
+export interface ImageRecord {
+  readonly version: 1;
+  readonly id: string;
+  readonly repoTags: readonly string[];
+  readonly repoDigests: readonly string[];
+  /** Numbers of layer directories, lowest first. */
+  readonly layers: readonly number[];
+  readonly sizeBytes: number;
+  readonly process: ImageProcessConfig;
+  /** Absent in older records. */
+  readonly tcpPorts?: readonly number[];
+  /** Absent: none. */
+  readonly directories?: readonly DirectoryAttributes[];
+  /** Digests of the image's original files. None for an image from a registry. */
+  readonly blobs?: readonly string[];
+  /** Those of `repoTags` that came from other nodes. */
+  readonly copiedTags?: readonly string[];
+}
+
+export interface LayerRecord {
+  readonly diffId: string;
+  readonly bytes: number;
+  /** See `UntarResult`. Absent: none. */
+  readonly impliedDirectories?: readonly string[];
+}
+
+export class ImageStore {
+  readonly #world: World;
+  readonly #directory: string;
+  readonly #images = new Map<string, ImageRecord>();
+  readonly #layers = new Map<string, { readonly number: number; readonly bytes: number }>();
+  /** Layers that a running pull needs and that no record names yet. */
+  readonly #pinned = new Map<number, number>();
+  readonly #inUse: () => ReadonlySet<number>;
+  readonly #deletions = new Set<Promise<void>>();
+  #nextLayer = 1;
+
+  /** `inUse` returns the layers of existing containers, which outlive their image. */
+  constructor(options: {
+    readonly world: World;
+    readonly directory: string;
+    readonly inUse: () => ReadonlySet<number>;
+  }) {
+    this.#world = options.world;
+    this.#directory = options.directory;
+    this.#inUse = options.inUse;
+  }
+
+  load(): void {
+    for (const name of ["records", "layers", "tmp"])
+      mkdirSync(join(this.#directory, name), { recursive: true, mode: 0o700 });
+    for (const name of readdirSync(join(this.#directory, "tmp"))) this.discard(join(this.#directory, "tmp", name));
+    this.#images.clear();
+    this.#layers.clear();
+    for (const name of readdirSync(join(this.#directory, "layers"))) {
+      if (!/^\d+$/.test(name)) continue;
+      const number = Number(name);
+      this.#nextLayer = Math.max(this.#nextLayer, number + 1);
+      const record = readJson<LayerRecord>(this.#layerRecordPath(number));
+      if (record) this.#layers.set(record.diffId, { number, bytes: record.bytes });
+      else this.discard(this.layerPath(number));
+    }
+    const known = new Set([...this.#layers.values()].map((layer) => layer.number));
+    for (const name of readdirSync(join(this.#directory, "records"))) {
+      const record = name.endsWith(".json") ? readJson<ImageRecord>(join(this.#directory, "records", name)) : undefined;
+      refuseNewerFormat("imageRecord", join(this.#directory, "records", name), record?.version);
+      if (record?.layers.every((number) => known.has(number))) this.#images.set(record.id, record);
+      else rmSync(join(this.#directory, "records", name), { force: true });
+    }
+  }
+
+  list(): readonly ImageRecord[] {
+    return [...this.#images.values()];
+  }
+
+  get(id: string): ImageRecord | undefined {
+    return this.#images.get(id);
+  }
+
+  /** Finds by canonical `name:tag` or `name@digest`. */
+  findByName(name: string): ImageRecord | undefined {
+    return this.list().find((image) => image.repoTags.includes(name) || image.repoDigests.includes(name));
+  }
+
+  /** Full id or a prefix of at least 12 digits, with or without `sha256:`. */
+  findById(text: string): ImageRecord | undefined {
+    const hex = text.replace(/^sha256:/, "");
+    if (!/^[0-9a-f]{12,64}$/.test(hex)) return undefined;
+    const found = this.list().filter((image) => image.id.startsWith(`sha256:${hex}`));
+    return found.length === 1 ? found[0] : undefined;
+  }
+
+  layerPath(number: number): string {
+    return join(this.#directory, "layers", String(number));
+  }
+
+  /** An empty directory on the same file system. */
+  temporary(): string {
+    const path = join(this.#directory, "tmp", this.#world.random.uuid());
+    mkdirSync(path, { mode: 0o755 });
+    return path;
+  }
+
+  findLayer(diffId: string): { readonly number: number; readonly bytes: number } | undefined {
+    return this.#layers.get(diffId);
+  }
+
+  /** Moves a finished directory into the store. An existing layer with the same digest wins. */
+  addLayer(directory: string, layer: LayerRecord): number {
+    const existing = this.#layers.get(layer.diffId);
+    if (existing) {
+      this.discard(directory);
+      return existing.number;
+    }
+    const number = this.#nextLayer++;
+    renameSync(directory, this.layerPath(number));
+    writeJson(this.#layerRecordPath(number), layer);
+    this.#layers.set(layer.diffId, { number, bytes: layer.bytes });
+    return number;
+  }
+
+  /** Keeps layers from being collected until the returned function is called. */
+  pin(numbers: readonly number[]): () => void {
+    const change = (by: number) => {
+      for (const number of numbers) {
+        const count = (this.#pinned.get(number) ?? 0) + by;
+        if (count > 0) this.#pinned.set(number, count);
+        else this.#pinned.delete(number);
+      }
+    };
+    change(1);
+    return () => change(-1);
+  }
+
+  /** Adds names to an image. A tag of another image moves to this one. */
+  putImage(image: Omit<ImageRecord, "version">): void {
+    const existing = this.#images.get(image.id);
+    for (const other of this.list()) {
+      const kept = other.repoTags.filter((tag) => !image.repoTags.includes(tag));
+      if (other.id !== image.id && kept.length < other.repoTags.length) this.#write({ ...other, repoTags: kept });
+    }
+    this.#write({
+      ...image,
+      version: formats.imageRecord.writes,
+      repoTags: [...new Set([...(existing?.repoTags ?? []), ...image.repoTags])],
+      repoDigests: [...new Set([...(existing?.repoDigests ?? []), ...image.repoDigests])],
+      blobs: [...new Set([...(existing?.blobs ?? []), ...(image.blobs ?? [])])],
+      copiedTags: [
+        ...(existing?.copiedTags ?? []).filter((tag) => !image.repoTags.includes(tag)),
+        ...(image.copiedTags ?? []),
+      ],
+    });
+  }
+
+  /** Removes one name, and the image with its last name. */
+  untag(id: string, name: string): void {
+    const image = this.#images.get(id);
+    if (!image) return;
+    const repoTags = image.repoTags.filter((tag) => tag !== name);
+    const repoDigests = image.repoDigests.filter((digest) => digest !== name);
+    if (repoTags.length === 0 && (repoDigests.length === 0 || image.repoTags.includes(name))) this.remove(id);
+    else this.#write({ ...image, repoTags, repoDigests });
+  }
+
+  remove(id: string): void {
+    if (!this.#images.delete(id)) return;
+    unlinkSync(this.#recordPath(id));
+    this.collect();
+  }
+
+  /** Removes layers that no image, container or running pull needs. */
+  collect(): void {
+    const needed = new Set([...this.list().flatMap((image) => image.layers), ...this.#inUse(), ...this.#pinned.keys()]);
+    for (const [diffId, { number }] of this.#layers) {
+      if (needed.has(number)) continue;
+      this.#layers.delete(diffId);
+      rmSync(this.#layerRecordPath(number), { force: true });
+      this.discard(this.layerPath(number));
+    }
+  }
+
+  /** A small file of the image. Empty when there is none. Symbolic links are followed within the image. */
+  readFile(layers: readonly number[], path: string): string {
+    const root = new LayeredRoot(layers.toReversed().map((number) => this.layerPath(number)));
+    const file = root.find(root.resolve(path));
+    return file?.stats.isFile() ? readSmallFile(file.path) : "";
+  }
+
+  /** `layers`: lowest first. */
+  inheritedDirectories(layers: readonly number[]): readonly DirectoryAttributes[] {
+    return inheritedDirectories(
+      layers.toReversed().map((number) => ({
+        path: this.layerPath(number),
+        implied: readJson<LayerRecord>(this.#layerRecordPath(number))?.impliedDirectories ?? [],
+      })),
+    );
+  }
+
+  #write(image: ImageRecord): void {
+    writeJson(this.#recordPath(image.id), image);
+    this.#images.set(image.id, image);
+  }
+
+  #recordPath(id: string): string {
+    return join(this.#directory, "records", `${id.replace("sha256:", "")}.json`);
+  }
+
+  #layerRecordPath(number: number): string {
+    return join(this.#directory, "layers", `${number}.json`);
+  }
+
+  /** Renames the directory at once and deletes it later. */
+  discard(path: string): void {
+    const aside = join(this.#directory, "tmp", `gone-${this.#world.random.uuid()}`);
+    try {
+      renameSync(path, aside);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
+      throw error;
+    }
+    const deletion = rm(aside, { recursive: true, force: true })
+      .catch((error: unknown) => {
+        this.#world.log.warn("cannot remove an image layer; the next start tries again", { path: aside, error });
+      })
+      .finally(() => this.#deletions.delete(deletion));
+    this.#deletions.add(deletion);
+  }
+
+  /** Resolves when the space of everything that was removed is free. */
+  async deleted(): Promise<void> {
+    await Promise.all(this.#deletions);
+  }
+}
+
+export function statusOf(image: ImageRecord): ImageStatus {
+  const { id, repoTags, repoDigests, sizeBytes, copiedTags = [], tcpPorts = [] } = image;
+  // An image that neither a registry nor another node has given was loaded here. It is kept as long as it has a name.
+  const pinned = repoDigests.length === 0 && repoTags.some((tag) => !copiedTags.includes(tag));
+  return {
+    id,
+    repoTags,
+    repoDigests,
+    sizeBytes,
+    pinned,
+    user: image.process.user,
+    ...(tcpPorts.length > 0 && { tcpPorts }),
+  };
+}
+
+const smallFileBytesMax = 1024 * 1024;
+
+function readSmallFile(path: string): string {
+  const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  try {
+    const buffer = Buffer.alloc(Math.min(fstatSync(fd).size, smallFileBytesMax));
+    return buffer.toString("utf8", 0, readSync(fd, buffer, 0, buffer.byteLength, 0));
+  } finally {
+    closeSync(fd);
+  }
+}

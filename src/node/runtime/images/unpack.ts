@@ -1,0 +1,115 @@
+/**
+ * `agent init unpack <directory>` extracts the layer on stdin, compressed or not, below the directory, and reports its
+ * digests as one line of JSON on stdout. It runs as its own process, so that hashing, inflating and thousands of small
+ * files do not block the agent, and so that it can change its root: no archive can write outside of the directory.
+ */
+import { openSync } from "node:fs";
+import { Readable } from "node:stream";
+import { createGunzip, createZstdDecompress } from "node:zlib";
+import { changeRoot, processControl, syncFileSystem } from "#lib/linux/io.ts";
+import { untar } from "./untar.ts";
+
+export type UnpackResult =
+  | {
+      readonly type: "ok";
+      /** Digest of the input as received. */
+      readonly digest: string;
+      /** Digest of the uncompressed tar. */
+      readonly diffId: string;
+      readonly compressedBytes: number;
+      readonly bytes: number;
+      readonly entries: number;
+      readonly impliedDirectories: readonly string[];
+    }
+  | { readonly type: "error"; readonly message: string };
+
+export async function runUnpack(argv: readonly string[]): Promise<void> {
+  let result: UnpackResult;
+  try {
+    result = await unpack(argv[0] ?? "");
+  } catch (error) {
+    result = { type: "error", message: error instanceof Error ? error.message : String(error) };
+  }
+  await Bun.write(Bun.stdout, JSON.stringify(result));
+  process.exit(result.type === "ok" ? 0 : 1);
+}
+
+async function unpack(directory: string): Promise<UnpackResult> {
+  // An unfinished extraction ends with the agent.
+  const SIGKILL = 9;
+  processControl(prSetParentDeathSignal, SIGKILL);
+  process.umask(0);
+  const fd = openSync(directory, "r");
+  changeRoot(directory);
+  process.chdir("/");
+  const outer = new HashingSource(Bun.stdin.stream());
+  const inner = new HashingSource(decompress(outer));
+  const content = await untar(inner, "");
+  // Both digests cover bytes that follow the end of the archive, too.
+  for await (const _ of inner);
+  for await (const _ of outer);
+  syncFileSystem(fd);
+  return {
+    type: "ok",
+    digest: outer.digest(),
+    diffId: inner.digest(),
+    compressedBytes: outer.length,
+    ...content,
+  };
+}
+
+const prSetParentDeathSignal = 1;
+
+class HashingSource implements AsyncIterable<Uint8Array> {
+  readonly #iterator: AsyncIterator<Uint8Array>;
+  readonly #hasher = new Bun.CryptoHasher("sha256");
+  length = 0;
+
+  constructor(source: AsyncIterable<Uint8Array>) {
+    this.#iterator = source[Symbol.asyncIterator]();
+  }
+
+  digest(): string {
+    return `sha256:${this.#hasher.digest("hex")}`;
+  }
+
+  /** After a break, a new iteration continues at the same position. */
+  [Symbol.asyncIterator](): AsyncIterator<Uint8Array> {
+    return {
+      next: async () => {
+        const result = await this.#iterator.next();
+        if (!result.done) {
+          this.#hasher.update(result.value);
+          this.length += result.value.byteLength;
+        }
+        return result;
+      },
+    };
+  }
+}
+
+/** Detects the compression by the first bytes, because registries often send wrong media types. */
+async function* decompress(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const iterator = source[Symbol.asyncIterator]();
+  let head = new Uint8Array(0);
+  while (head.byteLength < 4) {
+    const { done, value } = await iterator.next();
+    if (done) break;
+    head = Buffer.concat([head, value]);
+  }
+  async function* whole() {
+    if (head.byteLength > 0) yield head;
+    yield* { [Symbol.asyncIterator]: () => iterator };
+  }
+  const chunkSize = 256 * 1024;
+  const magic = Buffer.from(head.subarray(0, 4)).toString("hex");
+  const unsupported = magic === "fd377a58" ? "xz" : /^425a683[1-9]/.test(magic) ? "bzip2" : undefined;
+  if (unsupported)
+    throw new RangeError(`${unsupported} is not supported: decompress the file with \`${unsupported} -d\` first`);
+  if (magic.startsWith("1f8b")) {
+    yield* Readable.from(whole(), { objectMode: false }).pipe(createGunzip({ chunkSize }));
+  } else if (/^(28b52ffd|5.2a4d18)$/.test(magic)) {
+    // The second is a frame to skip, with which `pzstd` begins.
+    yield* Readable.from(whole(), { objectMode: false }).pipe(createZstdDecompress({ chunkSize }));
+  } else yield* whole();
+}

@@ -1,0 +1,84 @@
+/** Runs `agent init unpack`, a few at a time. */
+import { resolve } from "node:path";
+import { Semaphore } from "#lib/base/index.ts";
+import { RuntimeError } from "../types.ts";
+import type { UnpackResult } from "./unpack.ts";
+
+export type UnpackOk = Extract<UnpackResult, { readonly type: "ok" }>;
+
+export interface TarSource {
+  /** Called when it is this layer's turn. The tar may be compressed. */
+  readonly open: () => Promise<ReadableStream<Uint8Array>>;
+  /** Layers of one origin take turns, so that a slow registry does not hold up the others. */
+  readonly origin: string;
+}
+
+const parallelMax = { ofOrigin: 3, ofAll: 12 };
+
+export class Unpacker {
+  readonly #command: readonly string[];
+  readonly #all = new Semaphore(parallelMax.ofAll);
+  readonly #origins = new Map<string, { readonly turns: Semaphore; users: number }>();
+
+  constructor(agentCommand: readonly string[]) {
+    this.#command = agentCommand;
+  }
+
+  /** Rejects with ImagePullFailed, or with the error of the source. */
+  async unpack({ open, origin }: TarSource, directory: string, signal: AbortSignal | undefined): Promise<UnpackOk> {
+    const own = this.#origins.get(origin) ?? { turns: new Semaphore(parallelMax.ofOrigin), users: 0 };
+    this.#origins.set(origin, own);
+    own.users++;
+    const work = async () => {
+      signal?.throwIfAborted();
+      return this.#run(await open(), directory, signal);
+    };
+    try {
+      return await own.turns.run(() => this.#all.run(work));
+    } finally {
+      if (--own.users === 0) this.#origins.delete(origin);
+    }
+  }
+
+  async #run(
+    source: ReadableStream<Uint8Array>,
+    directory: string,
+    signal: AbortSignal | undefined,
+  ): Promise<UnpackOk> {
+    // The child sees only that its input ends early. The source knows why.
+    let broken: { readonly error: unknown } | undefined;
+    const reader = source.getReader();
+    const input = new ReadableStream<Uint8Array>({
+      async pull(controller) {
+        const { value } = await reader.read().catch((error: unknown) => ((broken = { error }), { value: undefined }));
+        if (value === undefined) controller.close();
+        else controller.enqueue(value);
+      },
+    });
+    const child = Bun.spawn([...this.#command, "init", "unpack", resolve(directory)], {
+      stdin: new Response(input),
+      stdout: "pipe",
+      stderr: "pipe",
+      env: { PATH: process.env["PATH"] ?? "" },
+      ...(signal ? { signal, killSignal: "SIGKILL" } : {}),
+    });
+    const [output, errors] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+    void reader.cancel().catch(() => undefined);
+    signal?.throwIfAborted();
+    if (broken) throw broken.error;
+    const result = parseResult(output) ?? {
+      type: "error" as const,
+      message: errors.trim() || "the unpacker was killed",
+    };
+    if (result.type === "ok") return result;
+    throw new RuntimeError("ImagePullFailed", `failed to extract layer: ${result.message}`);
+  }
+}
+
+function parseResult(output: string): UnpackResult | undefined {
+  try {
+    return JSON.parse(output) as UnpackResult;
+  } catch {
+    return undefined;
+  }
+}

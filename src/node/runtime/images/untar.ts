@@ -1,0 +1,212 @@
+/**
+ * Extracts one image layer.
+ *
+ * Whiteouts are converted to the form of overlayfs: a character device 0:0 for a removed name, `trusted.overlay.opaque`
+ * on a directory that hides the layers below. The caller has changed the root to the target directory, so no name and
+ * no link can lead out of it. Names that try are refused, too.
+ */
+import {
+  chmodSync,
+  chownSync,
+  closeSync,
+  fchmodSync,
+  fchownSync,
+  ftruncateSync,
+  futimesSync,
+  lchownSync,
+  linkSync,
+  lstatSync,
+  lutimesSync,
+  mkdirSync,
+  openSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeSync,
+} from "node:fs";
+import { posix } from "node:path";
+import { deviceNumber, makeNode, setExtendedAttribute } from "#lib/linux/io.ts";
+import { S_IFBLK, S_IFCHR, S_IFIFO } from "#lib/linux/index.ts";
+import { placeContent, type ReadEntry, readTar, type TarEntry } from "#lib/tar/index.ts";
+
+export interface UntarResult {
+  readonly entries: number;
+  readonly bytes: number;
+  /** Parents of entries that have no entry themselves, as absolute paths in the layer; the shallowest ones, if they are many. */
+  readonly impliedDirectories: readonly string[];
+}
+
+const impliedDirectoriesMax = 200;
+const whiteoutPrefix = ".wh.";
+const opaqueMarker = ".wh..wh..opq";
+
+/** `root` is an absolute path without a trailing slash; empty for `/`. */
+export async function untar(source: AsyncIterable<Uint8Array>, root: string): Promise<UntarResult> {
+  const layer = new LayerWriter(root);
+  let entries = 0;
+  let bytes = 0;
+  for await (const read of readTar(source)) {
+    entries++;
+    if (read.entry.type === "file") bytes += read.entry.size;
+    await layer.add(read);
+  }
+  layer.finish();
+  return { entries, bytes, impliedDirectories: layer.impliedDirectories() };
+}
+
+class LayerWriter {
+  readonly #root: string;
+  readonly #made = new Set<string>();
+  /** Whiteouts last: they hide only the layers below, wherever they are in the archive. */
+  readonly #whiteouts: string[] = [];
+  /** Times last: making an entry changes those of its directory. */
+  readonly #directoryTimes = new Map<string, number>();
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  async add(read: ReadEntry): Promise<void> {
+    const { entry } = read;
+    const path = this.#resolve(entry.name);
+    const name = posix.basename(path);
+    if (path === this.#root && entry.type !== "directory") throw new RangeError("tar: the root is not a directory");
+    if (path !== this.#root) this.#makeParents(path);
+    if (name.startsWith(whiteoutPrefix)) {
+      this.#whiteouts.push(path);
+      return;
+    }
+    switch (entry.type) {
+      case "directory":
+        this.#makeDirectory(path, entry);
+        return;
+      case "symlink":
+        remove(path);
+        symlinkSync(entry.linkName, path);
+        lchownSync(path, entry.uid, entry.gid);
+        lutimesSync(path, entry.mtime, entry.mtime);
+        break;
+      case "hardlink": {
+        const target = this.#resolve(entry.linkName);
+        if (target !== path) {
+          remove(path);
+          linkSync(target, path);
+        }
+        return;
+      }
+      case "characterDevice":
+      case "blockDevice":
+      case "fifo": {
+        remove(path);
+        const kind = { characterDevice: S_IFCHR, blockDevice: S_IFBLK, fifo: S_IFIFO }[entry.type];
+        const device = entry.type === "fifo" ? 0 : deviceNumber(entry.major, entry.minor);
+        makeNode(path, kind | entry.mode, device);
+        chownSync(path, entry.uid, entry.gid);
+        chmodSync(path, entry.mode);
+        break;
+      }
+      case "file":
+        await this.#writeFile(path, read);
+        break;
+      default:
+        return;
+    }
+    setAttributes(path, entry);
+  }
+
+  impliedDirectories(): readonly string[] {
+    return [...this.#made]
+      .filter((path) => !this.#directoryTimes.has(path))
+      .map((path) => path.slice(this.#root.length))
+      .filter((path) => path.length > 1)
+      .sort((a, b) => a.length - b.length)
+      .slice(0, impliedDirectoriesMax);
+  }
+
+  finish(): void {
+    for (const path of this.#whiteouts) whiteOut(path);
+    for (const [path, mtime] of this.#directoryTimes) utimesSync(path, mtime, mtime);
+  }
+
+  #resolve(name: string): string {
+    if (name.split("/").includes("..")) throw new RangeError(`tar: refused name ${JSON.stringify(name)}`);
+    const path = posix.normalize(`/${name}`).replace(/\/+$/, "");
+    return this.#root + path || "/";
+  }
+
+  /** Layers may leave out the directories above an entry. */
+  #makeParents(path: string): void {
+    const parent = posix.dirname(path);
+    if (this.#made.has(parent)) return;
+    mkdirSync(parent, { recursive: true, mode: 0o755 });
+    for (let each = parent; !this.#made.has(each); each = posix.dirname(each)) this.#made.add(each);
+  }
+
+  #makeDirectory(path: string, entry: TarEntry): void {
+    const existing = lstatSync(path, { throwIfNoEntry: false });
+    if (existing && !existing.isDirectory()) remove(path);
+    if (!existing?.isDirectory()) mkdirSync(path);
+    chownSync(path, entry.uid, entry.gid);
+    chmodSync(path, entry.mode);
+    setAttributes(path, entry);
+    this.#directoryTimes.set(path, entry.mtime);
+  }
+
+  async #writeFile(path: string, { entry, content, sparse }: ReadEntry): Promise<void> {
+    const fd = createFile(path);
+    try {
+      for await (const [position, chunk] of placeContent(content, sparse)) {
+        for (let done = 0; done < chunk.byteLength;)
+          done += writeSync(fd, chunk, done, chunk.byteLength - done, position + done);
+      }
+      if (sparse) ftruncateSync(fd, sparse.size);
+      fchownSync(fd, entry.uid, entry.gid);
+      fchmodSync(fd, entry.mode);
+      futimesSync(fd, entry.mtime, entry.mtime);
+    } finally {
+      closeSync(fd);
+    }
+  }
+}
+
+function whiteOut(path: string): void {
+  const parent = posix.dirname(path);
+  const name = posix.basename(path);
+  if (name === opaqueMarker) return makeOpaque(parent);
+  // Metadata of AUFS, which other file systems do not use.
+  if (name.startsWith(".wh..wh.")) return;
+  const target = posix.join(parent, name.slice(whiteoutPrefix.length));
+  const own = lstatSync(target, { throwIfNoEntry: false });
+  if (own === undefined) makeNode(target, S_IFCHR, 0);
+  else if (own.isDirectory()) makeOpaque(target);
+}
+
+const makeOpaque = (path: string) => setExtendedAttribute(path, "trusted.overlay.opaque", Buffer.from("y"));
+
+function createFile(path: string): number {
+  try {
+    return openSync(path, "wx", 0o600);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+    remove(path);
+    return openSync(path, "wx", 0o600);
+  }
+}
+
+function setAttributes(path: string, entry: TarEntry): void {
+  for (const [name, value] of entry.extendedAttributes) {
+    // overlayfs attributes in an image would redirect lookups. Only this file may set them.
+    if (name.startsWith("trusted.")) continue;
+    try {
+      setExtendedAttribute(path, name, value);
+    } catch (error) {
+      // Images that were made on macOS have attributes that Linux does not know. Links cannot have those of users.
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== "EOPNOTSUPP" && !(code === "EPERM" && name.startsWith("user."))) throw error;
+    }
+  }
+}
+
+function remove(path: string): void {
+  rmSync(path, { recursive: true, force: true });
+}

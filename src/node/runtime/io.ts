@@ -1,0 +1,13 @@
+/** Runtimes that need a Linux machine or a daemon. */
+export { createDockerRuntime, destroyDockerRuntime } from "./docker/docker-runtime.ts";
+export { destroyEmbeddedRuntime } from "./embedded/agent/destroy.ts";
+export {
+  createEmbeddedRuntime,
+  type EmbeddedRuntime,
+  type EmbeddedRuntimeOptions,
+} from "./embedded/agent/embedded-runtime.ts";
+export { findMissing, readHostFacts } from "./embedded/agent/preflight.ts";
+export { detectCgroups } from "./embedded/cgroup.ts";
+export type { EmbeddedImages } from "./images/service.ts";
+export { byteStreamOf } from "./streams/byte-stream.ts";
+export { createCriRuntime, destroyCriRuntime } from "./cri/cri-runtime.ts";

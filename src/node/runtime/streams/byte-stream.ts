@@ -1,0 +1,68 @@
+/**
+ * A socket as a pair of web streams with back-pressure: no reading ahead, and writes wait for the drain event.
+ */
+import type { Duplex } from "node:stream";
+import type { ByteStream } from "../types.ts";
+
+/** Bytes that may wait in the socket's own buffer before writers are held back. */
+const writeBufferBytesMax = 1024 * 1024;
+
+export function byteStreamOf(socket: Duplex, head: Uint8Array = new Uint8Array()): ByteStream {
+  socket.pause();
+  return { readable: readableOf(socket, head), writable: writableOf(socket) };
+}
+
+function readableOf(socket: Duplex, head: Uint8Array): ReadableStream<Uint8Array> {
+  let isOpen = true;
+  return new ReadableStream<Uint8Array>(
+    {
+      start(controller) {
+        if (head.length > 0) controller.enqueue(head);
+        const end = () => {
+          if (!isOpen) return;
+          isOpen = false;
+          controller.close();
+        };
+        socket.on("data", (chunk: Uint8Array) => {
+          if (!isOpen) return;
+          controller.enqueue(chunk);
+          if ((controller.desiredSize ?? 0) <= 0) socket.pause();
+        });
+        socket.on("end", end);
+        socket.on("close", end);
+        socket.on("error", end);
+      },
+      pull: () => void socket.resume(),
+      cancel() {
+        isOpen = false;
+        // Bytes written before the end of the writable side must still reach the peer.
+        if (socket.writableEnded && !socket.writableFinished) socket.once("finish", () => socket.destroy());
+        else socket.destroy();
+      },
+    },
+    { highWaterMark: 1 },
+  );
+}
+
+function writableOf(socket: Duplex): WritableStream<Uint8Array> {
+  return new WritableStream<Uint8Array>({
+    write(chunk) {
+      if (socket.destroyed) throw new Error("the connection is closed");
+      socket.write(chunk);
+      if (socket.writableLength < writeBufferBytesMax) return undefined;
+      return new Promise<void>((resolve, reject) => {
+        const settle = (done: () => void) => () => {
+          socket.off("drain", onDrain);
+          socket.off("close", onClose);
+          done();
+        };
+        const onDrain = settle(resolve);
+        const onClose = settle(() => reject(new Error("the connection is closed")));
+        socket.on("drain", onDrain);
+        socket.on("close", onClose);
+      });
+    },
+    close: () => void socket.end(),
+    abort: () => void socket.destroy(),
+  });
+}

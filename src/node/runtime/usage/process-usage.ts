@@ -1,0 +1,56 @@
+/** What the containers of a daemon use, from the control groups of their processes. Daemons tell less, and later. */
+import { readFileSync } from "node:fs";
+import type { Clock } from "#lib/base/index.ts";
+import type { PodNetwork } from "#node/network/index.ts";
+import { detectCgroups } from "../embedded/cgroup.ts";
+import { type MeasuredSandbox, UsageReader } from "./usage-reader.ts";
+import type { SandboxUsage } from "./types.ts";
+
+export interface RunningContainer {
+  readonly id: string;
+  readonly sandboxId: string | undefined;
+  readonly pid: number;
+}
+
+export class ProcessUsage {
+  readonly #clock: Clock;
+  readonly #network: PodNetwork;
+  #reader: UsageReader | undefined;
+
+  constructor(clock: Clock, network: PodNetwork) {
+    this.#clock = clock;
+    this.#network = network;
+  }
+
+  async read(sandboxIds: readonly string[], running: readonly RunningContainer[]): Promise<readonly SandboxUsage[]> {
+    const layout = detectCgroups();
+    if (layout === undefined) return [];
+    this.#reader ??= new UsageReader(layout, () => this.#clock.now());
+    const sandboxes = sandboxIds.map((id): MeasuredSandbox => {
+      const own = running.filter(({ sandboxId }) => sandboxId === id);
+      const groups = own.flatMap((record) => {
+        const group = cgroupOf(record.pid);
+        return group === undefined ? [] : [[record.id, group] as const];
+      });
+      return { sandboxId: id, cgroup: undefined, device: this.#network.deviceOf(id), containers: new Map(groups) };
+    });
+    return this.#reader.read(sandboxes);
+  }
+
+  close(): void {
+    this.#reader?.close();
+    this.#reader = undefined;
+  }
+}
+
+/** Lines are `number:controllers:path`. With both versions present, the containers are in groups of version 1. */
+function cgroupOf(pid: number): string | undefined {
+  try {
+    const lines = readFileSync(`/proc/${pid}/cgroup`, "utf8").split("\n");
+    const line = lines.find((each) => each.split(":")[1] === "memory") ?? lines.find((each) => each.startsWith("0::"));
+    return line?.split(":").slice(2).join(":").replace(/^\/+/, "");
+  } catch {
+    // The process has just ended.
+    return undefined;
+  }
+}

@@ -1,0 +1,317 @@
+/**
+ * One end of a connection between two members.
+ *
+ *   connecting ─► securing ─► greeting ─► open ─► closed      (and from each of them to closed)
+ *
+ * securing: TLS handshake with certificates of both ends. greeting: each end sends `hello` after it has accepted the other.
+ * Bun reports a TLS connection as open before its handshake, and a handshake as successful even with an invalid certificate.
+ * So the certificate is checked here before anything is read or written.
+ */
+import type { Socket, SocketHandler } from "bun";
+import { type Cancel, formats, type World } from "#lib/base/index.ts";
+import type { MemberId } from "#store/raft/index.ts";
+import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
+import type { PeerFrameKind } from "./peer-frame.ts";
+
+export interface PeerTls {
+  /** PEM. The authority of the cluster's members. It signs no other certificates. */
+  readonly ca: string;
+  /** PEM. Must say what `peerCertificate` returns. */
+  readonly cert: string;
+  readonly key: string;
+}
+
+export type PeerPurpose = "messages" | "snapshot";
+
+export interface PeerLinkOptions {
+  readonly world: Pick<World, "clock">;
+  readonly clusterId: string;
+  readonly memberId: MemberId;
+  /** The member that must be at the other end; undefined when any other member of the cluster may be. */
+  readonly expected: MemberId | undefined;
+  /** Undefined when the other end decides it. */
+  readonly purpose: PeerPurpose | undefined;
+  readonly onOpen: (link: PeerLink) => void;
+  /** The payload is valid only during the call. */
+  readonly onFrame: (link: PeerLink, kind: PeerFrameKind, payload: Uint8Array) => void;
+  /** Called once, from any state. */
+  readonly onClosed: (link: PeerLink, reason: string) => void;
+}
+
+/** A peer of a later version is accepted: it knows this one, and decides whether it can speak it. */
+const protocolVersion = formats.raftPeers.writes;
+const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
+/** Limit for the TCP connection. Shorter than the kernel's pauses between attempts. */
+const connectTimeoutMs = 2_000;
+/** Limit from the TCP connection until the link is open. */
+const greetingTimeoutMs = 5_000;
+const earlyMaxBytes = 64 * 1024;
+/** Limit of the bytes of one write to the socket. */
+const writeMaxBytes = 256 * 1024;
+/** After this many calls of `beat` without data from the other end, the connection is closed. */
+const silentBeatsMax = 4;
+/** Time for the other end to receive what was written last. */
+const lingerMs = 300;
+
+/** All members have this DNS name, because Bun always checks one. The subject identifies the member. */
+const serverName = "member.kubun.internal";
+
+/** The contents of a member's certificate. */
+export function peerCertificate(member: { readonly clusterId: string; readonly memberId: MemberId }): {
+  readonly commonName: string;
+  readonly organizations: readonly string[];
+  readonly dnsNames: readonly string[];
+  readonly usages: readonly ("client" | "server")[];
+} {
+  return {
+    commonName: `member:${member.memberId}`,
+    organizations: [member.clusterId],
+    dnsNames: [serverName],
+    usages: ["client", "server"],
+  };
+}
+
+export class PeerLink {
+  readonly #options: PeerLinkOptions;
+  readonly #queue = new PeerFrameQueue();
+  readonly #reader = new PeerFrameReader((kind, payload) => this.#takeFrame(kind, payload));
+  #state: "connecting" | "securing" | "greeting" | "open" | "closed" = "connecting";
+  #socket: Socket<PeerLink> | undefined;
+  #member: MemberId = 0;
+  #purpose: PeerPurpose;
+  /** Data that arrived before the certificate was checked. */
+  #early: Uint8Array[] = [];
+  #earlyBytes = 0;
+  /** The piece that is being written. */
+  #output: Uint8Array | undefined;
+  #outputAt = 0;
+  #isBlocked = false;
+  #isFlushScheduled = false;
+  #hasWritten = false;
+  #silentBeats = 0;
+  #cancelTimeout: Cancel;
+  /** Resolves when the socket is gone. */
+  readonly gone: Promise<void>;
+  #onGone!: () => void;
+
+  constructor(options: PeerLinkOptions) {
+    this.#options = options;
+    this.#purpose = options.purpose ?? "messages";
+    this.gone = new Promise((resolve) => (this.#onGone = resolve));
+    this.#cancelTimeout = options.world.clock.after(connectTimeoutMs, () => this.fail("connecting took too long"));
+  }
+
+  static dial(address: string, tls: PeerTls, options: PeerLinkOptions): PeerLink {
+    const link = new PeerLink(options);
+    connect(address, tls, link).catch((error: unknown) => link.lost(messageOf(error)));
+    return link;
+  }
+
+  /** The member at the other end; 0 until it is verified. */
+  get member(): MemberId {
+    return this.#member;
+  }
+
+  get purpose(): PeerPurpose {
+    return this.#purpose;
+  }
+
+  get isOpen(): boolean {
+    return this.#state === "open";
+  }
+
+  /** Bytes that wait here, without those in the kernel's buffer. */
+  get queuedBytes(): number {
+    return this.#queue.bytes + (this.#output === undefined ? 0 : this.#output.length - this.#outputAt);
+  }
+
+  /** Written at the end of this turn of the event loop, together with other frames. Only on an open link. */
+  send(kind: PeerFrameKind, payload: Uint8Array): void {
+    this.#queue.push(kind, payload);
+    if (this.#isFlushScheduled || this.#isBlocked) return;
+    this.#isFlushScheduled = true;
+    queueMicrotask(() => {
+      this.#isFlushScheduled = false;
+      this.#flush();
+    });
+  }
+
+  /** Called regularly. Sends a ping on an idle connection, and closes it when the other end is silent. */
+  beat(): void {
+    if (this.#state !== "open") return;
+    if (++this.#silentBeats > silentBeatsMax) return this.fail("nothing was heard from it");
+    if (!this.#hasWritten && !this.#isBlocked) this.send("ping", new Uint8Array(0));
+    this.#hasWritten = false;
+  }
+
+  /** Closes the link after the other end has received what was sent, if that does not take long. */
+  end(): void {
+    if (this.#state === "closed") return;
+    const socket = this.#socket;
+    this.#flush();
+    this.#close("it was closed here");
+    if (socket === undefined || this.#isBlocked) return socket?.terminate();
+    socket.end();
+    const cancel = this.#options.world.clock.after(lingerMs, () => socket.terminate());
+    void this.gone.then(cancel);
+  }
+
+  /** Closes the link at once. */
+  fail(reason: string): void {
+    if (this.#state === "closed") return;
+    const socket = this.#socket;
+    this.#close(reason);
+    socket?.terminate();
+  }
+
+  #close(reason: string): void {
+    if (this.#socket === undefined) this.#onGone();
+    this.#state = "closed";
+    this.#cancelTimeout();
+    this.#queue.clear();
+    this.#early = [];
+    this.#output = undefined;
+    this.#options.onClosed(this, reason);
+  }
+
+  // --- What the socket tells
+
+  opened(socket: Socket<PeerLink>): void {
+    if (this.#state === "closed") return void socket.terminate();
+    this.#socket = socket;
+    this.#state = "securing";
+    socket.setNoDelay(true);
+    this.#cancelTimeout();
+    this.#cancelTimeout = this.#options.world.clock.after(greetingTimeoutMs, () => this.fail("greeting took too long"));
+  }
+
+  secured(socket: Socket<PeerLink>, authorizationError: Error | null): void {
+    if (this.#state !== "securing") return;
+    const problem = this.#identify(socket, authorizationError);
+    if (problem !== undefined) return this.fail(problem);
+    this.#state = "greeting";
+    if (this.#options.purpose !== undefined) this.#greet();
+    for (const bytes of this.#early.splice(0)) this.received(bytes);
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.#state === "securing") {
+      this.#early.push(bytes.slice());
+      this.#earlyBytes += bytes.length;
+      if (this.#earlyBytes > earlyMaxBytes) this.fail("it sends too much before its certificate is checked");
+      return;
+    }
+    this.#silentBeats = 0;
+    try {
+      this.#reader.push(bytes);
+    } catch (error) {
+      // Only members get here, so this is a defect or a newer version. The member goes on without this link.
+      this.fail(`it sent an invalid frame: ${messageOf(error)}`);
+    }
+  }
+
+  drained(): void {
+    this.#isBlocked = false;
+    this.#flush();
+  }
+
+  /** The socket is gone. */
+  lost(reason: string): void {
+    this.#socket = undefined;
+    this.#onGone();
+    if (this.#state !== "closed") this.#close(reason);
+  }
+
+  /** Checks the certificate of the other end. Returns the problem, or undefined. */
+  #identify(socket: Socket<PeerLink>, authorizationError: Error | null): string | undefined {
+    if (authorizationError !== null) return `its certificate is not valid: ${authorizationError.message}`;
+    const subject = socket.authorized ? socket.getPeerCertificate()?.subject : undefined;
+    if (subject === undefined) return "it has no valid certificate";
+    const { O: cluster, CN: name } = subject as { readonly O?: unknown; readonly CN?: unknown };
+    const member = typeof name === "string" ? Number(/^member:([1-9]\d{0,15})$/.exec(name)?.[1]) : Number.NaN;
+    if (!Number.isSafeInteger(member)) return "its certificate is not one of a member";
+    if (cluster !== this.#options.clusterId) return `it belongs to another cluster, ${String(cluster)}`;
+    if (member === this.#options.memberId) return "it has the id of this member";
+    const { expected } = this.#options;
+    if (expected !== undefined && member !== expected) return `member ${member} answers where ${expected} should be`;
+    this.#member = member;
+    return undefined;
+  }
+
+  // --- Frames
+
+  #greet(): void {
+    this.#queue.push("hello", Uint8Array.of(protocolVersion, purposes.indexOf(this.#purpose)));
+    this.#flush();
+  }
+
+  #takeFrame(kind: PeerFrameKind | undefined, payload: Uint8Array): void {
+    if (this.#state === "closed" || kind === undefined || kind === "ping") return;
+    if (this.#state === "open") this.#options.onFrame(this, kind, payload);
+    else this.#takeHello(kind, payload);
+  }
+
+  #takeHello(kind: PeerFrameKind, payload: Uint8Array): void {
+    const [version = 0, purpose = 0] = payload;
+    if (kind !== "hello" || version < formats.raftPeers.readsMin) return this.fail("it does not begin with hello");
+    if (this.#options.purpose === undefined) {
+      const asked = purposes[purpose];
+      if (asked === undefined) return this.fail("it asks for a purpose that this version does not know");
+      this.#purpose = asked;
+      this.#greet();
+    }
+    this.#state = "open";
+    this.#cancelTimeout();
+    this.#options.onOpen(this);
+  }
+
+  #flush(): void {
+    const socket = this.#socket;
+    if (socket === undefined || this.#state === "closed") return;
+    while (!this.#isBlocked) {
+      if (this.#output === undefined) {
+        if (this.#queue.bytes === 0) return;
+        this.#output = this.#queue.take(writeMaxBytes);
+        this.#outputAt = 0;
+      }
+      const rest = this.#outputAt === 0 ? this.#output : this.#output.subarray(this.#outputAt);
+      const written = socket.write(rest);
+      // The other end is gone; Bun does not always report that.
+      if (written < 0) return this.fail("the connection broke");
+      this.#hasWritten = true;
+      this.#outputAt += written;
+      if (written < rest.length) this.#isBlocked = true;
+      else this.#output = undefined;
+    }
+  }
+}
+
+/** For both ends. `data` is the PeerLink. */
+export const peerSocketHandler: SocketHandler<PeerLink> = {
+  open: (socket) => socket.data.opened(socket),
+  handshake: (socket, _isOk, authorizationError) => socket.data.secured(socket, authorizationError),
+  data: (socket, bytes) => socket.data.received(bytes),
+  drain: (socket) => socket.data.drained(),
+  end: (socket) => socket.data.fail("the other end closed it"),
+  error: (socket, error) => socket.data.fail(error.message),
+  close: (socket, error) => socket.data.lost(error?.message ?? "the connection broke"),
+  connectError: (socket, error) => socket.data.lost(error.message),
+};
+
+/** Connects to `host:port` or `[v6]:port`. */
+async function connect(address: string, { ca, cert, key }: PeerTls, data: PeerLink): Promise<void> {
+  // Without a route, Bun calls `connectError` before `connect` returns, when the caller does not have the link yet.
+  await Promise.resolve();
+  const at = address.lastIndexOf(":");
+  await Bun.connect<PeerLink>({
+    hostname: address.slice(0, at).replace(/^\[(.*)\]$/, "$1"),
+    port: Number(address.slice(at + 1)),
+    data,
+    tls: { ca, cert, key, serverName, rejectUnauthorized: true },
+    socket: peerSocketHandler,
+  });
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,73 @@
+/**
+ * Starts a thread for the consensus, so that no large list and no garbage collection on the API's thread delays a
+ * heartbeat or a vote.
+ */
+import { type LogLevel, startThread } from "#lib/base/io.ts";
+import type { ConsensusHost } from "../consensus/consensus-host.ts";
+import type { PeerTls } from "../peers/peer-link.ts";
+import { ThreadClient } from "./thread-client.ts";
+import { fromPort } from "./thread-messages.ts";
+import type { Port, PortError, ThreadMessage } from "./thread-messages.ts";
+import type { TlsPeersOptions } from "../peers/tls-peers.ts";
+import { SlicedDelivery } from "./sliced-delivery.ts";
+
+export interface ThreadSetup {
+  /** Directory of the member, on the real disk. */
+  readonly directory: string;
+  readonly segmentSizeBytes?: number;
+  /** See MemberOptions. */
+  readonly reserveBytes?: number;
+  readonly logLevel: LogLevel;
+  /** Absent when the member stays alone. */
+  readonly peers?: Omit<TlsPeersOptions, "world">;
+}
+
+export type ThreadSetupAnswer =
+  { readonly type: "ready"; readonly peerPort: number } | { readonly type: "failed"; readonly error: PortError };
+
+export interface ConsensusThread extends ConsensusHost {
+  /** The port on which the thread listens for peers. */
+  readonly peerPort: number;
+  /** See TlsPeers. */
+  reload(tls: PeerTls): void;
+}
+
+/** Resolves when the thread listens. The member that gets the result ends the thread with `close` or `abandon`. */
+export function startConsensusThread(setup: ThreadSetup): Promise<ConsensusThread> {
+  return new Promise((resolve, reject) => {
+    const worker = startThread("src/store/member/thread/consensus-worker.ts");
+    let client: ThreadClient | undefined;
+    const fail = (error: Error): void => {
+      if (client === undefined) reject(error);
+      else client.failed(error);
+    };
+    worker.addEventListener("error", (event) => {
+      event.preventDefault();
+      fail(new Error(`the thread of the consensus failed: ${event.message}`));
+    });
+    worker.addEventListener("close", () => fail(new Error("the thread of the consensus ended")));
+    worker.addEventListener(
+      "message",
+      ({ data }: MessageEvent<ThreadSetupAnswer>) => {
+        if (data.type === "failed") {
+          worker.terminate();
+          return reject(fromPort(data.error));
+        }
+        const port: Port = {
+          post: (message, transfer = []) => worker.postMessage(message, [...transfer]),
+          onMessage: () => {},
+        };
+        client = new ThreadClient(port, () => worker.terminate());
+        const delivery = new SlicedDelivery<ThreadMessage>({
+          handle: (message) => port.onMessage(message),
+          nowMs: () => performance.now(),
+          afterOthers: setImmediate,
+        });
+        worker.addEventListener("message", (event: MessageEvent<ThreadMessage>) => delivery.deliver(event.data));
+        resolve(Object.assign(client, { peerPort: data.peerPort }));
+      },
+      { once: true },
+    );
+    worker.postMessage(setup);
+  });
+}

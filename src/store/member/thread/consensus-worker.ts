@@ -1,0 +1,40 @@
+/** The thread of the consensus, with log and peers. consensus-thread.ts starts it and sends the setup. */
+import { LoopLag } from "#lib/base/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import type { ThreadSetup, ThreadSetupAnswer } from "./consensus-thread.ts";
+import { createFileDisk } from "../log/file-disk.ts";
+import { LocalConsensus } from "../consensus/local-consensus.ts";
+import { toPort } from "./thread-messages.ts";
+import type { Port, ThreadMessage } from "./thread-messages.ts";
+import { ThreadServer } from "./thread-server.ts";
+import { createPeerTransport } from "../peers/tls-peers.ts";
+
+declare const self: Worker;
+
+const answer = (message: ThreadSetupAnswer): void => self.postMessage(message);
+
+self.onmessage = ({ data }: MessageEvent<ThreadSetup>) => {
+  try {
+    answer({ type: "ready", peerPort: begin(data) });
+  } catch (error) {
+    answer({ type: "failed", error: toPort(error) });
+  }
+};
+
+function begin({ directory, logLevel, peers: peerOptions, ...sizes }: ThreadSetup): number {
+  const world = createSystemWorld({ level: logLevel });
+  const port: Port = {
+    post: (message, transfer = []) => self.postMessage(message, [...transfer]),
+    onMessage: () => {},
+  };
+  const peers = peerOptions === undefined ? undefined : createPeerTransport({ world, ...peerOptions });
+  const lag = new LoopLag(world.clock);
+  lag.start();
+  const disk = createFileDisk({ syncsInline: true });
+  const { segmentSizeBytes, reserveBytes } = sizes;
+  const common = { world, disk, directory, peers, onCrashPoint: () => {} };
+  const host = new LocalConsensus({ ...common, segmentSizeBytes, reserveBytes });
+  void new ThreadServer({ port, host, clock: world.clock, lag, reload: (tls) => peers?.reload(tls) });
+  self.onmessage = ({ data }: MessageEvent<ThreadMessage>) => port.onMessage(data);
+  return peers?.port ?? 0;
+}
