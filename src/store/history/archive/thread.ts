@@ -1,7 +1,7 @@
 /**
  * Runs the history file on a thread of its own: SQLite is synchronous and would block every other task of this thread.
  */
-import { startThread } from "#lib/base/io.ts";
+import { openThread } from "#lib/rpc/io.ts";
 import type { ArchiveLimits } from "./archive.ts";
 import type { ArchiveClient } from "../archive-client.ts";
 
@@ -12,52 +12,30 @@ export interface ArchiveSetup {
   readonly limits: ArchiveLimits;
 }
 
-export interface ArchiveCall {
-  readonly id: number;
-  readonly method: keyof ArchiveClient | "open";
-  readonly parameters: readonly unknown[];
-}
-
-export type ArchiveReply =
-  { readonly id: number; readonly result: unknown } | { readonly id: number; readonly error: string };
+/** What worker.ts offers. */
+export type ArchiveFunctions = {
+  readonly [Name in keyof ArchiveClient]: (
+    ...parameters: Parameters<ArchiveClient[Name]>
+  ) => Awaited<ReturnType<ArchiveClient[Name]>>;
+} & {
+  /** Returns the error if a damaged file had to be replaced by a new one. */
+  readonly open: (setup: ArchiveSetup) => string | undefined;
+};
 
 const closingMsMax = 2_000;
 
 /** Rejects when the file cannot be opened or made. `onDamage`: a damaged file was replaced by a new one. */
 export async function openArchive(setup: ArchiveSetup, onDamage: (why: string) => void): Promise<ArchiveClient> {
-  const worker = startThread("src/store/history/archive/worker.ts");
-  const waiting = new Map<number, PromiseWithResolvers<unknown>>();
-  let nextId = 1;
-  let failure: Error | undefined;
-  const fail = (error: Error): void => {
-    failure ??= error;
-    for (const caller of waiting.values()) caller.reject(error);
-    waiting.clear();
-  };
-  worker.addEventListener("error", (event) => {
-    event.preventDefault();
-    fail(new Error(`the thread of the history failed: ${event.message}`));
+  const { call, terminate } = openThread<ArchiveFunctions>({
+    entry: "src/store/history/archive/worker.ts",
+    name: "the thread of the history",
   });
-  worker.addEventListener("close", () => fail(new Error("the thread of the history ended")));
-  worker.addEventListener("message", ({ data }: MessageEvent<ArchiveReply>) => {
-    const caller = waiting.get(data.id);
-    waiting.delete(data.id);
-    if ("error" in data) caller?.reject(new Error(data.error));
-    else caller?.resolve(data.result);
-  });
-  const call = <T>(method: ArchiveCall["method"], ...parameters: readonly unknown[]): Promise<T> => {
-    if (failure) return Promise.reject(failure);
-    const caller = Promise.withResolvers<unknown>();
-    const message: ArchiveCall = { id: nextId++, method, parameters };
-    waiting.set(message.id, caller);
-    worker.postMessage(message);
-    return caller.promise as Promise<T>;
-  };
+  const end = () => terminate(new Error("the thread of the history ended"));
   try {
-    const damage = await call<string | undefined>("open", setup);
+    const damage = await call("open", setup);
     if (damage !== undefined) onDamage(damage);
   } catch (error) {
-    worker.terminate();
+    end();
     throw error;
   }
   return {
@@ -71,7 +49,7 @@ export async function openArchive(setup: ArchiveSetup, onDamage: (why: string) =
     versions: (request) => call("versions", request),
     maintain: (nowMs) => call("maintain", nowMs),
     async close() {
-      await Promise.race([call("close"), Bun.sleep(closingMsMax)]).finally(() => worker.terminate());
+      await Promise.race([call("close"), Bun.sleep(closingMsMax)]).finally(end);
     },
   };
 }

@@ -1,17 +1,16 @@
 /** Entry file of the thread that holds the history file. thread.ts starts it. */
 import { rmSync } from "node:fs";
 import { setPriority } from "node:os";
+import { serveThread } from "#lib/rpc/io.ts";
 import { Archive } from "./archive.ts";
-import { type ArchiveSetup, type ArchiveCall, type ArchiveReply, withOwnBytes } from "./thread.ts";
-import type { ArchiveClient } from "../archive-client.ts";
-
-declare const self: Worker;
+import { type ArchiveFunctions, type ArchiveSetup, withOwnBytes } from "./thread.ts";
 
 let archive: Archive;
 
-type Answers = { readonly [Method in keyof ArchiveClient]: (...of: Parameters<ArchiveClient[Method]>) => unknown };
+// The priority of this thread alone: the other threads of the agent run first.
+setPriority(10);
 
-const answers: Answers & { readonly open: (setup: ArchiveSetup) => string | undefined } = {
+serveThread<ArchiveFunctions>({
   open,
   newest: () => archive.newest,
   clear: () => archive.clear(),
@@ -26,24 +25,8 @@ const answers: Answers & { readonly open: (setup: ArchiveSetup) => string | unde
   versions: (request) => archive.versions(request).map(withOwnBytes),
   maintain: (nowMs) => archive.maintain(nowMs),
   close: () => archive.close(),
-};
+});
 
-// The priority of this thread alone: the other threads of the agent run first.
-setPriority(10);
-
-self.onmessage = ({ data: { id, method, parameters } }: MessageEvent<ArchiveCall>) => {
-  self.postMessage(replyTo(id, () => (answers[method] as (...of: readonly unknown[]) => unknown)(...parameters)));
-};
-
-function replyTo(id: number, answer: () => unknown): ArchiveReply {
-  try {
-    return { id, result: answer() };
-  } catch (error) {
-    return { id, error: error instanceof Error ? error.message : String(error) };
-  }
-}
-
-/** Returns the error when a damaged file had to be replaced by a new one. */
 function open({ path, cluster, limits }: ArchiveSetup): string | undefined {
   try {
     archive = new Archive(path, cluster, limits);

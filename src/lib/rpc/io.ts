@@ -1,0 +1,50 @@
+/** Both ends of a channel to a worker thread. */
+import { startThread } from "#lib/base/io.ts";
+import { Channel, type Functions } from "./index.ts";
+
+declare const self: Worker;
+
+export interface Thread<Remote extends Functions<Remote>> {
+  readonly call: Channel<Remote>["call"];
+  /** Ends the thread at once. Pending and later calls reject with `error`. */
+  terminate(error: Error): void;
+}
+
+export interface ThreadOptions {
+  /** The file that calls `serveThread`. See `startThread`. */
+  readonly entry: `src/${string}.ts`;
+  /** The subject of error messages, such as "the thread of the history". */
+  readonly name: string;
+  /** Is called once if the thread fails or ends by itself. Pending and later calls reject with the same error. */
+  readonly onExit?: (error: Error) => void;
+}
+
+/** Starts a worker thread. Calls may be made at once: they wait until the thread has loaded its code. */
+export function openThread<Remote extends Functions<Remote>>({ entry, name, onExit }: ThreadOptions): Thread<Remote> {
+  const worker = startThread(entry);
+  const channel = new Channel<Remote>({ post: (message) => worker.postMessage(message) });
+  let isRunning = true;
+  const terminate = (error: Error): void => {
+    isRunning = false;
+    channel.close(error);
+    worker.terminate();
+  };
+  const exit = (error: Error): void => {
+    if (!isRunning) return;
+    terminate(error);
+    onExit?.(error);
+  };
+  worker.addEventListener("message", ({ data }) => channel.receive(data));
+  worker.addEventListener("error", (event) => {
+    event.preventDefault();
+    exit(new Error(`${name} failed: ${event.message}`));
+  });
+  worker.addEventListener("close", () => exit(new Error(`${name} ended`)));
+  return { call: channel.call.bind(channel), terminate };
+}
+
+/** In a worker thread: answers the calls of the thread that started it. */
+export function serveThread<Local extends Functions<Local>>(functions: Local): void {
+  const channel = new Channel({ post: (message) => self.postMessage(message), functions });
+  self.addEventListener("message", ({ data }) => channel.receive(data));
+}
