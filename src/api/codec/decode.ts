@@ -2,6 +2,7 @@
  * Decodes request bodies. The result is the same for every encoding: the object in its stored form, and problems such
  * as unknown fields. The API server decides whether problems are ignored, become warnings or refuse the request.
  */
+import { ProtoError } from "#lib/protobuf/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { groupVersion } from "../meta/object.ts";
@@ -90,7 +91,7 @@ function decodeProtobuf(options: DecodeOptions): Decoded<object> {
     if (expected) setKind(object, expected);
     return { object, problems: [] };
   } catch (error) {
-    if (error instanceof DecodeError) throw cannotBeHandled(given, type, error.message);
+    if (isMalformed(error)) throw cannotBeHandled(given, type, error.message);
     throw error;
   }
 }
@@ -99,7 +100,7 @@ function orBadRequest<T>(options: DecodeOptions, read: () => T): T {
   try {
     return read();
   } catch (error) {
-    if (error instanceof DecodeError) throw unrecognized(options, error.message);
+    if (isMalformed(error)) throw unrecognized(options, error.message);
     throw error;
   }
 }
@@ -240,3 +241,5 @@ function cannotBeHandled(given: KindName | undefined, type: StructType, why: str
     `${given?.kind ?? kind} in version ${JSON.stringify(version)} cannot be handled as a ${kind}: ${why}`,
   );
 }
+
+const isMalformed = (error: unknown): error is Error => error instanceof DecodeError || error instanceof ProtoError;

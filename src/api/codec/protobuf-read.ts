@@ -2,12 +2,12 @@
  * Reads Kubernetes' protobuf encoding: four magic bytes, then `runtime.Unknown` with apiVersion, kind and the message
  * of the object. The result is the same as that of JSON.parse; read-object.ts then normalizes both.
  */
+import { FIXED64, LENGTH, WireReader } from "#lib/protobuf/index.ts";
 import { base64Of, jsonOf } from "./bytes.ts";
 import type { EitherType, Field, ListType, ScalarType, StructType, Type } from "../schema/index.ts";
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";
 import { formatMicroSeconds, formatSeconds, isEmptyScalar, zeroScalar } from "./scalars.ts";
-import { FIXED64, LENGTH, WireReader } from "./wire.ts";
 
 export interface Envelope {
   readonly apiVersion: string;
@@ -18,7 +18,7 @@ export interface Envelope {
 
 const MAGIC = [0x6b, 0x38, 0x73, 0x00] as const;
 
-/** Throws DecodeError. */
+/** Throws DecodeError or ProtoError. */
 export function readEnvelope(bytes: Uint8Array): Envelope {
   if (!MAGIC.every((byte, index) => bytes[index] === byte)) {
     throw new DecodeError(
@@ -46,7 +46,7 @@ export function readEnvelope(bytes: Uint8Array): Envelope {
   return { apiVersion, kind, raw };
 }
 
-/** Throws DecodeError. */
+/** Throws DecodeError or ProtoError. */
 export function readMessage(bytes: Uint8Array, type: StructType): Record<string, unknown> {
   const reader = new MessageReader(bytes);
   const object: Record<string, unknown> = {};
@@ -70,15 +70,28 @@ function tableOf(type: StructType): readonly (Field | undefined)[] {
 
 class MessageReader extends WireReader {
   #depth = 0;
+  /** This string has one character for each byte of the message. */
+  readonly #latin1 = new TextDecoder("latin1").decode(this.bytes);
+
+  /** Objects consist mostly of short ASCII strings. Slicing those from one string is faster than decoding each. */
+  override string(): string {
+    const end = this.lengthEnd();
+    const start = this.at;
+    this.at = end;
+    for (let index = start; index < end; index++) {
+      if (this.bytes[index]! >= 0x80) return new TextDecoder().decode(this.bytes.subarray(start, end));
+    }
+    return this.#latin1.slice(start, end);
+  }
 
   struct(target: Record<string, unknown>, type: StructType): void {
     if (++this.#depth > nestingMax) throw new DecodeError("exceeded max depth");
     const table = tableOf(type);
     while (this.at < this.end) {
-      const tag = this.varint();
-      const member = table[Math.floor(tag / 8)];
-      if (member === undefined) this.skip(tag % 8);
-      else this.#member(target, member, tag % 8);
+      const tag = this.tag();
+      const member = table[tag >>> 3];
+      if (member === undefined) this.skip(tag & 7);
+      else this.#member(target, member, tag & 7);
     }
     this.#depth--;
   }

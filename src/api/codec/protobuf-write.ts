@@ -3,6 +3,7 @@
  * scalars that are not pointers, even if they are zero. `WireWriter` says why messages are written back to front.
  */
 import { assert, concatBytes, isJsonObject } from "#lib/base/index.ts";
+import { WireWriter } from "#lib/protobuf/index.ts";
 import {
   type EitherType,
   type Field,
@@ -13,7 +14,6 @@ import {
   typeOf,
 } from "../schema/index.ts";
 import { zeroScalar } from "./scalars.ts";
-import { WireWriter } from "./wire-writer.ts";
 
 /** An object with its envelope: a body of the type `application/vnd.kubernetes.protobuf`. */
 export function encodeProtobuf(object: object, type: StructType): Uint8Array {

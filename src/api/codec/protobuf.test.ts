@@ -6,8 +6,6 @@ import { typeOfKind } from "../schema/index.ts";
 import { ApiError } from "../meta/status.ts";
 import { decodeBody, jsonMediaType, protobufMediaType } from "./decode.ts";
 import { encodeBody } from "./encode.ts";
-import { DecodeError } from "./errors.ts";
-import { WireReader } from "./wire.ts";
 
 const roundTrip = (object: object): object =>
   decodeBody({ bytes: encodeBody(object, protobufMediaType), contentType: protobufMediaType }).object;
@@ -195,6 +193,8 @@ describe("damaged bodies", () => {
   });
 
   test("varints longer than ten bytes", () => {
-    expect(() => new WireReader(new Uint8Array(11).fill(0xff)).varint()).toThrow(DecodeError);
+    const bytes = Uint8Array.fromHex(`6b387300${"ff".repeat(11)}`);
+    expect(() => decode(bytes)).toThrow(ApiError);
+    expect(() => decode(bytes)).toThrow("proto: integer overflow");
   });
 });

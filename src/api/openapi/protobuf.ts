@@ -4,7 +4,7 @@
  * type (extensions, enumerations) are YAML text in that message; JSON is valid YAML.
  */
 import { assert } from "#lib/base/index.ts";
-import { WireWriter } from "../codec/wire-writer.ts";
+import { WireWriter } from "#lib/protobuf/index.ts";
 import type { Schema } from "./dialect.ts";
 
 export function encodeOpenApiV2(document: Schema): Uint8Array {

@@ -14,11 +14,11 @@ import { STATUS_CODES } from "node:http";
 import { X509Certificate } from "node:crypto";
 import type { Socket, TCPSocketListener } from "bun";
 import { Connections, type ListenAddress, type Logger, tlsCiphers, withoutMapping } from "#lib/base/index.ts";
+import { formatHead, readUpgradeRequest, type UpgradeRequest, wantsUpgrade } from "#lib/http/http1/index.ts";
+import { alpnList, BufferedWriter } from "#lib/socket/io.ts";
 import { isAuthenticated } from "../authenticated-requests.ts";
 import { setRemoteAddress } from "../remote-address.ts";
 import type { ApiServer, Tunnel, CertificateUser } from "../types.ts";
-import { formatHead, parseRequestHead, wantsUpgrade, type RequestHead } from "./request-head.ts";
-import { SocketSink } from "./socket-sink.ts";
 
 export interface FrontOptions {
   readonly address: ListenAddress;
@@ -53,7 +53,7 @@ type State =
   | { readonly type: "handshake" }
   | { readonly type: "head" }
   | { readonly type: "connecting" }
-  | { readonly type: "piping"; readonly inner: SocketSink<InnerData>; readonly socket: Socket<InnerData> }
+  | { readonly type: "piping"; readonly inner: BufferedWriter; readonly socket: Socket<InnerData> }
   | { readonly type: "tunnel"; readonly writer: WritableStreamDefaultWriter<Uint8Array> | undefined }
   | { readonly type: "closed" };
 
@@ -62,8 +62,7 @@ interface ClientData {
   user: Identity["user"];
   /** Bytes received before the inner connection or tunnel exists. */
   early: Uint8Array[];
-  sink: SocketSink<ClientData>;
-  onDrained: (() => void) | undefined;
+  output: BufferedWriter;
   /** Aborted when the connection is closed. */
   readonly gone: AbortController;
   /** The client has closed its direction. */
@@ -77,7 +76,7 @@ export type FrontSocket = Socket<ClientData>;
 
 interface InnerData {
   key: string;
-  sink: SocketSink<InnerData>;
+  output: BufferedWriter;
 }
 
 export function openFront(options: FrontOptions): TCPSocketListener<ClientData> {
@@ -92,7 +91,7 @@ export function openFront(options: FrontOptions): TCPSocketListener<ClientData> 
       requestCert: true,
       ciphers: tlsCiphers,
       rejectUnauthorized: false,
-      ALPNProtocols: alpn(["h2", "http/1.1"]),
+      ALPNProtocols: alpnList("h2", "http/1.1"),
     },
     socket: {
       open(socket) {
@@ -100,11 +99,10 @@ export function openFront(options: FrontOptions): TCPSocketListener<ClientData> 
           state: { type: "handshake" },
           user: undefined,
           early: [],
-          sink: new SocketSink(socket, {
-            onPause: () => pauseSource(socket),
-            onResume: () => resumeSource(socket),
+          output: new BufferedWriter(socket, {
+            onFull: () => pauseSource(socket),
+            onDrained: () => resumeSource(socket),
           }),
-          onDrained: undefined,
           gone: new AbortController(),
           hasEnded: false,
           awaitsResponse: true,
@@ -132,7 +130,7 @@ export function openFront(options: FrontOptions): TCPSocketListener<ClientData> 
         if (state.type === "head") advance(options, socket);
         else socket.pause();
       },
-      drain: (socket) => socket.data.sink.drained(),
+      drain: (socket) => socket.data.output.drained(),
       end(socket) {
         const { data } = socket;
         data.hasEnded = true;
@@ -148,10 +146,9 @@ export function openFront(options: FrontOptions): TCPSocketListener<ClientData> 
         connections.delete(socket);
         const { state } = data;
         data.state = { type: "closed" };
-        data.sink.closed();
+        data.output.closed();
         data.cancelLinger?.();
         data.gone.abort();
-        data.onDrained?.();
         if (state.type === "piping") state.socket.terminate();
         if (state.type === "tunnel") state.writer?.abort().catch(() => {});
       },
@@ -188,7 +185,7 @@ function advance(options: FrontOptions, socket: FrontSocket): void {
   const isHttp1 = socket.alpnProtocol !== "h2";
   if (isHttp1) {
     const bytes = joined(data);
-    const head = parseRequestHead(bytes);
+    const head = readUpgradeRequest(bytes);
     if (head === "incomplete") return;
     if (head !== "invalid" && wantsUpgrade(head)) {
       data.early = [bytes.subarray(head.length)];
@@ -218,11 +215,11 @@ async function pipe(options: FrontOptions, socket: FrontSocket): Promise<void> {
       socket: {
         open(upstream) {
           const key = `${upstream.localAddress}:${upstream.localPort}`;
-          const sink = new SocketSink(upstream, {
-            onPause: () => void socket.pause(),
-            onResume: () => void socket.resume(),
+          const output = new BufferedWriter(upstream, {
+            onFull: () => void socket.pause(),
+            onDrained: () => void socket.resume(),
           });
-          upstream.data = { key, sink };
+          upstream.data = { key, output };
           if (data.state.type === "closed") return upstream.terminate();
           upstream.setNoDelay(true);
           // Must happen before the first byte, since the inner server looks up the user with each request.
@@ -236,26 +233,26 @@ async function pipe(options: FrontOptions, socket: FrontSocket): Promise<void> {
               if (isPiping()) void upgrade(options, socket, { method, target: pathname + search, headers });
             },
           });
-          data.state = { type: "piping", inner: sink, socket: upstream };
-          for (const chunk of data.early) sink.write(chunk);
+          data.state = { type: "piping", inner: output, socket: upstream };
+          for (const chunk of data.early) output.write(chunk);
           data.early = [];
           socket.resume();
           if (data.hasEnded) lingerAfterEnd(socket);
         },
         data(_upstream, chunk) {
           data.awaitsResponse = false;
-          data.sink.write(chunk);
+          data.output.write(chunk);
           if (data.hasEnded) lingerAfterEnd(socket);
         },
-        drain: (upstream) => upstream.data.sink.drained(),
+        drain: (upstream) => upstream.data.output.drained(),
         end() {
-          if (isPiping()) data.sink.end();
+          if (isPiping()) data.output.end();
         },
         error: (upstream) => void upstream.terminate(),
         close(upstream) {
           identities.delete(upstream.data.key);
-          upstream.data.sink.closed();
-          if (isPiping()) data.sink.end();
+          upstream.data.output.closed();
+          if (isPiping()) data.output.end();
         },
       },
     });
@@ -278,7 +275,7 @@ function lingerAfterEnd(socket: FrontSocket): void {
   if (state.type !== "piping") return;
   if (socket.alpnProtocol === "h2") return state.inner.end();
   const timer = setTimeout(
-    () => (data.sink.isFull ? lingerAfterEnd(socket) : state.inner.end()),
+    () => (data.output.isFull ? lingerAfterEnd(socket) : state.inner.end()),
     data.awaitsResponse ? responseStartMs : responsePauseMs,
   );
   data.cancelLinger = () => clearTimeout(timer);
@@ -291,14 +288,11 @@ function pauseSource(socket: FrontSocket): void {
 }
 
 function resumeSource(socket: FrontSocket): void {
-  const { data } = socket;
-  if (data.state.type === "piping") data.state.socket.resume();
-  const onDrained = data.onDrained;
-  data.onDrained = undefined;
-  onDrained?.();
+  const { state } = socket.data;
+  if (state.type === "piping") state.socket.resume();
 }
 
-type UpgradeHead = Pick<RequestHead, "method" | "target" | "headers">;
+type UpgradeHead = Pick<UpgradeRequest, "method" | "target" | "headers">;
 
 async function upgrade(options: FrontOptions, socket: FrontSocket, head: UpgradeHead): Promise<void> {
   const { data } = socket;
@@ -348,16 +342,16 @@ async function answerUpgrade(
 async function refuse({ data }: FrontSocket, response: Response): Promise<void> {
   const headers = new Headers(response.headers);
   headers.set("connection", "close");
-  const { sink } = data;
-  sink.write(
+  const { output } = data;
+  output.write(
     Buffer.from(formatHead(`HTTP/1.1 ${response.status} ${STATUS_CODES[response.status] ?? ""}`, headers), "latin1"),
   );
   for await (const chunk of response.body ?? []) {
-    if (sink.isClosed) break;
-    sink.write(chunk);
-    await drainedSink(data);
+    if (output.isClosed) break;
+    output.write(chunk);
+    await data.output.whenDrained();
   }
-  sink.end();
+  output.end();
 }
 
 /** Relays bytes until both directions are closed. Each sender waits for the other reader. */
@@ -365,26 +359,21 @@ async function join(socket: FrontSocket, { headers, stream }: Tunnel): Promise<v
   const { data } = socket;
   const writer = stream.writable.getWriter();
   data.state = { type: "tunnel", writer };
-  data.sink.write(Buffer.from(formatHead("HTTP/1.1 101 Switching Protocols", headers), "latin1"));
+  data.output.write(Buffer.from(formatHead("HTTP/1.1 101 Switching Protocols", headers), "latin1"));
   for (const chunk of data.early) feed(socket, writer, chunk);
   data.early = [];
   if (data.hasEnded) writer.close().catch(() => {});
   else if ((writer.desiredSize ?? 0) > 0) socket.resume();
   try {
     for await (const chunk of stream.readable) {
-      if (data.sink.isClosed) break;
-      data.sink.write(chunk);
-      await drainedSink(data);
+      if (data.output.isClosed) break;
+      data.output.write(chunk);
+      await data.output.whenDrained();
     }
   } finally {
-    data.sink.end();
+    data.output.end();
     writer.abort().catch(() => {});
   }
-}
-
-function drainedSink(data: ClientData): Promise<void> | undefined {
-  if (!data.sink.isFull || data.sink.isClosed) return undefined;
-  return new Promise((resolve) => (data.onDrained = resolve));
 }
 
 function feed(socket: FrontSocket, writer: WritableStreamDefaultWriter<Uint8Array>, chunk: Uint8Array): void {
@@ -396,9 +385,4 @@ function feed(socket: FrontSocket, writer: WritableStreamDefaultWriter<Uint8Arra
     () => socket.resume(),
     () => socket.terminate(),
   );
-}
-
-/** The wire format of ALPN: each name after its length. */
-function alpn(names: readonly string[]): Buffer {
-  return Buffer.concat(names.map((name) => Buffer.concat([Buffer.from([name.length]), Buffer.from(name)])));
 }

@@ -2,12 +2,12 @@
 import type { Server } from "bun";
 import { openFilesMax, systemClock } from "#lib/base/io.ts";
 import { Connections, type ListenAddress, type Logger, reopenListener } from "#lib/base/index.ts";
+import { wantsUpgrade } from "#lib/http/http1/index.ts";
 import { isAuthenticated } from "../authenticated-requests.ts";
 import { setRemoteAddress } from "../remote-address.ts";
 import type { ApiServer } from "../types.ts";
 import { sendHeadersEarly } from "./early-headers.ts";
 import { openFront, type FrontSocket, type Identities } from "./front.ts";
-import { wantsUpgrade } from "./request-head.ts";
 
 export interface ListenOptions {
   readonly hostname: string;

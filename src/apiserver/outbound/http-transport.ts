@@ -9,7 +9,7 @@ import { Agent as PlainAgent, type IncomingMessage, request as plainRequest, typ
 import { Agent, request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import * as tls from "node:tls";
-import { formatHead } from "../listener/request-head.ts";
+import { formatHead } from "#lib/http/http1/index.ts";
 import type { Tunnel } from "../types.ts";
 import type { Target } from "./target.ts";
 import { requestUpgrade } from "./http-upgrade.ts";

@@ -5,8 +5,8 @@
 import { checkServerIdentity } from "node:tls";
 import type { Socket } from "bun";
 import { concatBytes } from "#lib/base/index.ts";
-import { parseResponseHead, type ResponseHead } from "../listener/request-head.ts";
-import { SocketSink } from "../listener/socket-sink.ts";
+import { readUpgradeResponse, type UpgradeResponse } from "#lib/http/http1/index.ts";
+import { alpnList, BufferedWriter } from "#lib/socket/io.ts";
 import type { Tunnel } from "../types.ts";
 
 export interface UpgradeTarget {
@@ -41,15 +41,14 @@ const readAheadBytes = 1024 * 1024;
  */
 type Phase =
   | { readonly type: "asking"; readonly bytes: Uint8Array }
-  | { readonly type: "refused"; readonly head: ResponseHead; readonly chunks: Uint8Array[] }
+  | { readonly type: "refused"; readonly head: UpgradeResponse; readonly chunks: Uint8Array[] }
   | { readonly type: "relaying"; readonly reader: ReadableStreamDefaultController<Uint8Array> }
   | { readonly type: "closed" };
 
 interface PeerData {
   readonly peer: string;
   phase: Phase;
-  sink: SocketSink<PeerData>;
-  onWritable: (() => void) | undefined;
+  output: BufferedWriter;
 }
 
 /** `head` is the request up to its empty line. When the peer refuses, the result is its response. */
@@ -64,20 +63,20 @@ export function requestUpgrade(target: UpgradeTarget, head: string): Promise<Res
       hostname,
       port,
       allowHalfOpen: true,
-      ...(tls ? { tls: { ...tls, serverName, ALPNProtocols: Buffer.from("\x08http/1.1") } } : {}),
+      ...(tls ? { tls: { ...tls, serverName, ALPNProtocols: alpnList("http/1.1") } } : {}),
       socket: {
         open(socket) {
-          const sink = new SocketSink(socket, { onPause: () => {}, onResume: () => socket.data.onWritable?.() });
-          socket.data = { peer, phase: { type: "asking", bytes: new Uint8Array() }, sink, onWritable: undefined };
+          const output = new BufferedWriter(socket);
+          socket.data = { peer, phase: { type: "asking", bytes: new Uint8Array() }, output };
           socket.timeout(handshakeTimeoutSeconds);
-          if (!tls) sink.write(Buffer.from(head, "latin1"));
+          if (!tls) output.write(Buffer.from(head, "latin1"));
         },
         handshake(socket, isAuthorized, error) {
           const problem = error ?? checkServerIdentity(serverName, socket.getPeerCertificate());
           if (tls?.rejectUnauthorized !== false && (!isAuthorized || problem)) {
             return fail(socket, `${peer}'s certificate is not valid: ${problem?.message}`);
           }
-          socket.data.sink.write(Buffer.from(head, "latin1"));
+          socket.data.output.write(Buffer.from(head, "latin1"));
         },
         data(socket, chunk) {
           const { data } = socket;
@@ -86,7 +85,7 @@ export function requestUpgrade(target: UpgradeTarget, head: string): Promise<Res
           if (phase.type === "refused") return collect(socket, phase, chunk, resolve);
           if (phase.type === "closed") return;
           const bytes = concatBytes([phase.bytes, chunk]);
-          const answer = parseResponseHead(bytes);
+          const answer = readUpgradeResponse(bytes);
           if (answer === "incomplete") return void (data.phase = { type: "asking", bytes });
           if (answer === "invalid") return fail(socket, `${peer} does not speak HTTP/1.1`);
           const rest = bytes.slice(answer.length);
@@ -95,14 +94,13 @@ export function requestUpgrade(target: UpgradeTarget, head: string): Promise<Res
           data.phase = refused;
           collect(socket, refused, rest, resolve);
         },
-        drain: (socket) => socket.data.sink.drained(),
+        drain: (socket) => socket.data.output.drained(),
         end: (socket) => finish(socket, resolve),
         timeout: (socket) => fail(socket, `${peer} did not answer in time`),
         error: (socket, error) => fail(socket, error.message),
         close(socket) {
-          socket.data.sink.closed();
+          socket.data.output.closed();
           finish(socket, resolve);
-          socket.data.onWritable?.();
           reject(new Error(`${peer} closed the connection`));
         },
         connectError: (_socket, error) => reject(error),
@@ -111,7 +109,7 @@ export function requestUpgrade(target: UpgradeTarget, head: string): Promise<Res
   });
 }
 
-function relay(socket: Socket<PeerData>, head: ResponseHead, rest: Uint8Array): Tunnel {
+function relay(socket: Socket<PeerData>, head: UpgradeResponse, rest: Uint8Array): Tunnel {
   const { data } = socket;
   socket.timeout(0);
   socket.setNoDelay(true);
@@ -130,12 +128,11 @@ function relay(socket: Socket<PeerData>, head: ResponseHead, rest: Uint8Array): 
   const writable = new WritableStream<Uint8Array>(
     {
       write(chunk) {
-        if (data.sink.isClosed) throw new Error(`${data.peer} closed the connection`);
-        data.sink.write(chunk);
-        if (!data.sink.isFull) return undefined;
-        return new Promise<void>((resolve) => (data.onWritable = resolve));
+        if (data.output.isClosed) throw new Error(`${data.peer} closed the connection`);
+        data.output.write(chunk);
+        return data.output.whenDrained();
       },
-      close: () => data.sink.end(),
+      close: () => data.output.end(),
       abort: () => void socket.terminate(),
     },
     strategy,

@@ -1,6 +1,6 @@
 /** Connects to kubelets by TLS, with a client certificate. */
 import { joinHostPort } from "#lib/base/index.ts";
-import { formatHead } from "../listener/request-head.ts";
+import { formatHead } from "#lib/http/http1/index.ts";
 import { requestUpgrade } from "./http-upgrade.ts";
 import type { KubeletConnector, KubeletTarget } from "../types.ts";
 

@@ -1,7 +1,7 @@
 export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
 export { BoundedCache } from "./bounded-cache.ts";
-export { type ByteStream, createByteReader } from "./byte-stream.ts";
+export { type ByteReader, type ByteStream, createByteReader } from "./byte-stream.ts";
 export { concatBytes } from "./bytes.ts";
 export { Connections } from "./connections.ts";
 export { crc32 } from "./crc32.ts";
@@ -32,4 +32,3 @@ export { Table } from "./table.ts";
 export { TokenBucket, TokenBuckets, type Rate } from "./token-bucket.ts";
 export { tlsCiphers } from "./tls-ciphers.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
-export { acceptKeyOf, createWebSocket, encodeFrame, type WebSocketConnection } from "./websocket.ts";

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { bool, bytes, id, int, ints, key, keys, list, message, nested, ProtoError, string, strings } from "./proto.ts";
+import { ProtoError } from "#lib/protobuf/index.ts";
+import { bool, bytes, id, int, ints, key, keys, list, message, nested, string, strings } from "./proto.ts";
 import type { MessageOf, MessageType } from "./proto.ts";
 
 const Leaf = message({ number: int(1), text: string(2) });

@@ -6,43 +6,39 @@
  *     type Point = MessageOf<typeof Point>;
  *
  * Numbers: `int` is any of int32, int64, uint32, uint64 and enum; values beyond 2^53 are rounded. Identifiers must be
- * exact, so they are an `id`, a bigint. Messages are written from the end to the start, so the length of a nested
- * message is known before its head is written.
+ * exact, so they are an `id`, a bigint. `lib/protobuf` reads and writes the bytes.
  */
+import { LENGTH, ProtoError, VARINT, WireReader, WireWriter } from "#lib/protobuf/index.ts";
 
 export interface Field<T> {
   readonly number: number;
   readonly kind: "int" | "id" | "bool" | "string" | "bytes" | "key" | "message";
   readonly isRepeated: boolean;
-  /** The value of an absent field. */
+  /** An absent field has this value. */
   readonly initial: T;
-  /** A function, so that messages may contain each other. */
+  /** This is a function, so that messages may contain each other. */
   readonly message?: () => MessageType<unknown>;
 }
 
 export interface MessageType<T> {
   /** Throws ProtoError. The result shares no memory with `bytes`. */
   decode(bytes: Uint8Array): T;
-  /** A fresh array, with `headroomBytes` zero bytes in front of the message. */
+  /** Returns a fresh array, with `headroomBytes` zero bytes in front of the message. */
   encode(value: Init<T>, headroomBytes?: number): Uint8Array;
 }
 
 export type MessageOf<M> = M extends MessageType<infer T> ? T : never;
 
-/** A message to send. Fields can be left out. */
+/** A message that is sent may leave out fields. */
 export type Init<T> = T extends Uint8Array | string | number | bigint | boolean
   ? T
   : T extends readonly (infer Item)[]
     ? readonly Init<Item>[]
     : { readonly [Name in keyof T]?: Init<T[Name]> | undefined };
 
-export class ProtoError extends Error {
-  override readonly name = "ProtoError";
-}
-
 const noBytes = new Uint8Array(0);
 const noItems: readonly never[] = Object.freeze([]);
-/** Messages within messages; etcd's transactions nest. */
+/** Messages may nest this deeply. The transactions of etcd contain transactions. */
 const depthMax = 64;
 
 export const int = (number: number): Field<number> => ({ number, kind: "int", isRepeated: false, initial: 0 });
@@ -72,7 +68,7 @@ export const byteArrays = (number: number): Field<readonly Uint8Array[]> => ({
   isRepeated: true,
   initial: noItems,
 });
-/** Bytes as a binary string, one character for each byte, like the keys of the store. */
+/** The field holds bytes as a binary string, one character for each byte, like the keys of the store. */
 export const key = (number: number): Field<string> => ({ number, kind: "key", isRepeated: false, initial: "" });
 export const keys = (number: number): Field<readonly string[]> => ({
   number,
@@ -80,7 +76,7 @@ export const keys = (number: number): Field<readonly string[]> => ({
   isRepeated: true,
   initial: noItems,
 });
-/** Undefined when absent. Also for the members of a oneof, of which at most one is present. */
+/** The field is undefined when it is absent. The members of a oneof are such fields, too. */
 export const nested = <T>(number: number, type: () => MessageType<T>): Field<T | undefined> => ({
   number,
   kind: "message",
@@ -106,6 +102,7 @@ export function message<F extends Fields>(fields: F): MessageType<ValueOf<F>> {
 type Record_ = Record<string, unknown>;
 interface Column extends Field<unknown> {
   readonly name: string;
+  readonly wireType: number;
 }
 
 class Table implements MessageType<Record_> {
@@ -114,7 +111,7 @@ class Table implements MessageType<Record_> {
   readonly #initial: Record_ = {};
 
   constructor(fields: Fields) {
-    this.#columns = Object.entries(fields).map(([name, field]) => ({ ...field, name }));
+    this.#columns = Object.entries(fields).map(([name, field]) => ({ ...field, name, wireType: wireTypeOf(field) }));
     for (const column of this.#columns) {
       this.#byNumber[column.number] = column;
       this.#initial[column.name] = column.initial;
@@ -122,129 +119,116 @@ class Table implements MessageType<Record_> {
   }
 
   decode(from: Uint8Array): Record_ {
-    return this.read(new Reader(from), from.length, 0);
+    return this.#read(new WireReader(from), 0);
   }
 
   encode(value: Record_, headroomBytes = 0): Uint8Array {
-    const writer = scratch;
     writer.clear();
-    this.write(writer, value);
+    this.#write(value);
     return writer.take(headroomBytes);
   }
 
-  read(reader: Reader, end: number, depth: number): Record_ {
+  #read(reader: WireReader, depth: number): Record_ {
     if (depth > depthMax) throw new ProtoError("messages are nested too deeply");
     const value = { ...this.#initial };
-    while (reader.at < end) {
-      const tag = reader.smallInteger();
+    while (reader.at < reader.end) {
+      const tag = reader.tag();
+      const wireType = tag & 7;
       const column = this.#byNumber[tag >>> 3];
-      if (column === undefined) reader.skip(tag & 7, end);
-      else this.#readField(reader, value, { column, wireType: tag & 7, end, depth });
+      if (column === undefined) reader.skip(wireType);
+      else if (wireType === column.wireType) {
+        const item = this.#readField(reader, column, depth);
+        if (column.isRepeated) append(value, column.name, item);
+        else value[column.name] = item;
+      } else if (wireType === LENGTH && column.isRepeated) readPacked(reader, value, column.name);
+      else throw new ProtoError(`field ${column.name} has the wrong wire type`);
     }
-    if (reader.at !== end) throw new ProtoError("a field reaches beyond its message");
     return value;
   }
 
-  #readField(
-    reader: Reader,
-    value: Record_,
-    at: { readonly column: Column; readonly wireType: number; readonly end: number; readonly depth: number },
-  ): void {
-    const { column, wireType, end, depth } = at;
-    const { name, kind, isRepeated } = column;
-    const isNumber = kind === "int" || kind === "id" || kind === "bool";
-    if (isNumber && isRepeated && wireType === 2) {
-      const packedEnd = reader.lengthWithin(end);
-      while (reader.at < packedEnd) append(value, name, reader.integer());
-      if (reader.at !== packedEnd) throw new ProtoError("a packed field ends within a number");
-      return;
-    }
-    if (wireType !== (isNumber ? 0 : 2)) throw new ProtoError(`field ${name} has the wrong wire type`);
-    let item: unknown;
-    switch (kind) {
+  #readField(reader: WireReader, column: Column, depth: number): unknown {
+    switch (column.kind) {
       case "int":
-        item = reader.integer();
-        break;
+        return reader.varint();
       case "id":
-        item = reader.bigInteger();
-        break;
+        return reader.bigVarint();
       case "bool":
-        item = reader.integer() !== 0;
-        break;
+        return reader.varint() !== 0;
       case "string":
-        item = reader.utf8(reader.lengthWithin(end));
-        break;
+        return reader.string();
       case "key":
-        item = reader.binaryString(reader.lengthWithin(end));
-        break;
+        return reader.binaryString();
       case "bytes":
-        item = reader.copy(reader.lengthWithin(end));
-        break;
-      case "message":
-        item = (column.message!() as unknown as Table).read(reader, reader.lengthWithin(end), depth + 1);
-        break;
-      default:
-        throw new ProtoError(`unknown kind ${kind satisfies never}`);
+        return reader.copy();
+      case "message": {
+        const outerEnd = reader.end;
+        reader.end = reader.lengthEnd();
+        const item = (column.message!() as Table).#read(reader, depth + 1);
+        reader.end = outerEnd;
+        return item;
+      }
     }
-    if (isRepeated) append(value, name, item);
-    else value[name] = item;
   }
 
-  write(writer: ReverseWriter, value: Record_): void {
+  /** The writer works backwards, so the last field and the last item come first. */
+  #write(value: Record_): void {
     const columns = this.#columns;
     for (let i = columns.length - 1; i >= 0; i--) {
       const column = columns[i]!;
       const field = value[column.name];
       if (field === undefined || field === column.initial) continue;
       if (!column.isRepeated) {
-        this.#writeField(writer, column, field);
+        this.#writeField(column, field);
         continue;
       }
       const items = field as readonly unknown[];
-      if (column.kind === "int") {
-        if (items.length === 0) continue;
-        const before = writer.length;
-        for (let item = items.length - 1; item >= 0; item--) writer.integer(items[item] as number);
-        writer.integer(writer.length - before);
-        writer.integer(column.number * 8 + 2);
-        continue;
-      }
-      for (let item = items.length - 1; item >= 0; item--) this.#writeField(writer, column, items[item]);
+      if (items.length === 0) continue;
+      if (column.kind === "int") writer.packedVarints(column.number, items.map(safeInteger));
+      else for (let item = items.length - 1; item >= 0; item--) this.#writeField(column, items[item]);
     }
   }
 
-  #writeField(writer: ReverseWriter, column: Column, field: unknown): void {
-    const before = writer.length;
+  #writeField(column: Column, field: unknown): void {
+    const { number } = column;
     switch (column.kind) {
       case "int":
-        writer.integer(field as number);
-        break;
+        return writer.varint(number, safeInteger(field));
       case "id":
-        writer.bigInteger(field as bigint);
-        break;
+        return writer.bigVarint(number, field as bigint);
       case "bool":
-        writer.integer(field === true ? 1 : 0);
-        break;
+        return writer.varint(number, field === true ? 1 : 0);
       case "string":
-        writer.raw(utf8Encoder.encode(field as string));
-        break;
+        return writer.text(number, field as string);
       case "key":
-        writer.binaryString(field as string);
-        break;
+        return writer.binaryString(number, field as string);
       case "bytes":
-        if ((field as Uint8Array).length === 0 && !column.isRepeated) return;
-        writer.raw(field as Uint8Array);
-        break;
-      case "message":
-        (column.message!() as unknown as Table).write(writer, field as Record_);
-        break;
-      default:
-        throw new ProtoError(`unknown kind ${column.kind satisfies never}`);
+        if ((field as Uint8Array).length > 0 || column.isRepeated) writer.bytes(number, field as Uint8Array);
+        return;
+      case "message": {
+        const start = writer.length;
+        (column.message!() as Table).#write(field as Record_);
+        return writer.endBlock(number, start);
+      }
     }
-    const isNumber = column.kind === "int" || column.kind === "id" || column.kind === "bool";
-    if (!isNumber) writer.integer(writer.length - before);
-    writer.integer(column.number * 8 + (isNumber ? 0 : 2));
   }
+}
+
+/** Encoding is synchronous, so all messages share one writer. */
+const writer = new WireWriter();
+
+const wireTypeOf = ({ kind }: Field<unknown>): number =>
+  kind === "int" || kind === "id" || kind === "bool" ? VARINT : LENGTH;
+
+function readPacked(reader: WireReader, value: Record_, name: string): void {
+  const outerEnd = reader.end;
+  reader.end = reader.lengthEnd();
+  while (reader.at < reader.end) append(value, name, reader.varint());
+  reader.end = outerEnd;
+}
+
+function safeInteger(value: unknown): number {
+  if (!Number.isSafeInteger(value)) throw new ProtoError("a number is not a safe integer");
+  return value as number;
 }
 
 function append(value: Record_, name: string, item: unknown): void {
@@ -252,190 +236,3 @@ function append(value: Record_, name: string, item: unknown): void {
   if (items.length === 0) value[name] = [item];
   else items.push(item);
 }
-
-const utf8Encoder = new TextEncoder();
-const utf8Decoder = new TextDecoder();
-const two32 = 2 ** 32;
-
-class Reader {
-  at = 0;
-  readonly #bytes: Uint8Array;
-
-  constructor(from: Uint8Array) {
-    this.#bytes = from;
-  }
-
-  /** Below 2^32. */
-  smallInteger(): number {
-    const value = this.integer();
-    if (value < 0 || value >= two32) throw new ProtoError("a number is too large");
-    return value;
-  }
-
-  /** As a signed 64-bit number. */
-  integer(): number {
-    const first = this.#byte();
-    if (first < 0x80) return first;
-    this.#halves(first);
-    return (this.#high | 0) * two32 + this.#low;
-  }
-
-  /** As an unsigned 64-bit number. */
-  bigInteger(): bigint {
-    this.#halves(this.#byte());
-    return (BigInt(this.#high) << 32n) | BigInt(this.#low);
-  }
-
-  #low = 0;
-  #high = 0;
-
-  #halves(first: number): void {
-    let low = first & 0x7f;
-    let high = 0;
-    let byte = first;
-    for (let i = 1; byte >= 0x80; i++) {
-      if (i > 9) throw new ProtoError("a number is too long");
-      byte = this.#byte();
-      const bits = byte & 0x7f;
-      if (i < 4) low |= bits << (7 * i);
-      else if (i === 4) {
-        low |= bits << 28;
-        high = bits >>> 4;
-      } else if (i < 9 || bits < 2) high |= bits << (7 * i - 32);
-    }
-    this.#low = low >>> 0;
-    this.#high = high >>> 0;
-  }
-
-  /** Reads a length; returns where that many bytes end. */
-  lengthWithin(end: number): number {
-    const length = this.smallInteger();
-    if (length > end - this.at) throw new ProtoError("a field reaches beyond its message");
-    return this.at + length;
-  }
-
-  copy(end: number): Uint8Array {
-    const part = this.#bytes.slice(this.at, end);
-    this.at = end;
-    return part;
-  }
-
-  utf8(end: number): string {
-    const text = utf8Decoder.decode(this.#bytes.subarray(this.at, end));
-    this.at = end;
-    return text;
-  }
-
-  binaryString(end: number): string {
-    const bytesOf = this.#bytes;
-    let text = "";
-    for (let i = this.at; i < end; i++) text += String.fromCharCode(bytesOf[i]!);
-    this.at = end;
-    return text;
-  }
-
-  skip(wireType: number, end: number): void {
-    if (wireType === 0) this.#halves(this.#byte());
-    else if (wireType === 1) this.at += 8;
-    else if (wireType === 2) this.at = this.lengthWithin(end);
-    else if (wireType === 5) this.at += 4;
-    else throw new ProtoError("unknown wire type");
-    if (this.at > end) throw new ProtoError("a field reaches beyond its message");
-  }
-
-  #byte(): number {
-    const byte = this.#bytes[this.at++];
-    if (byte === undefined) throw new ProtoError("the message ends too early");
-    return byte;
-  }
-}
-
-/** A larger buffer is not kept for the next message. */
-const scratchBytesMax = 1024 * 1024;
-
-/** Each write goes in front of the earlier ones. */
-class ReverseWriter {
-  #bytes = new Uint8Array(4096);
-  #start = 4096;
-
-  get length(): number {
-    return this.#bytes.length - this.#start;
-  }
-
-  clear(): void {
-    if (this.#bytes.length > scratchBytesMax) this.#bytes = new Uint8Array(4096);
-    this.#start = this.#bytes.length;
-  }
-
-  take(headroomBytes: number): Uint8Array {
-    const taken = new Uint8Array(headroomBytes + this.length);
-    taken.set(this.#bytes.subarray(this.#start), headroomBytes);
-    return taken;
-  }
-
-  integer(value: number): void {
-    if (!Number.isSafeInteger(value)) throw new ProtoError("a number is not a safe integer");
-    if (value >= 0 && value < 0x80) {
-      this.#reserve(1);
-      this.#bytes[--this.#start] = value;
-    } else if (value >= 0x80 && value < two32 / 2) {
-      this.#small(value);
-    } else {
-      this.bigInteger(BigInt(value));
-    }
-  }
-
-  bigInteger(value: bigint): void {
-    let low = Number(value & 0xffffffffn);
-    let high = Number((value >> 32n) & 0xffffffffn);
-    this.#reserve(10);
-    const at = this.#start - 10;
-    let length = 0;
-    while (high !== 0 || low >= 0x80) {
-      this.#bytes[at + length++] = (low & 0x7f) | 0x80;
-      low = ((low >>> 7) | (high << 25)) >>> 0;
-      high >>>= 7;
-    }
-    this.#bytes[at + length++] = low;
-    // Written from the start, then moved to the end.
-    this.#bytes.copyWithin(this.#start - length, at, at + length);
-    this.#start -= length;
-  }
-
-  #small(value: number): void {
-    this.#reserve(5);
-    const length = value < 0x4000 ? 2 : value < 0x200000 ? 3 : value < 0x10000000 ? 4 : 5;
-    let at = (this.#start -= length);
-    let rest = value;
-    for (; rest >= 0x80; rest >>>= 7) this.#bytes[at++] = (rest & 0x7f) | 0x80;
-    this.#bytes[at] = rest;
-  }
-
-  raw(value: Uint8Array): void {
-    this.#reserve(value.length);
-    this.#start -= value.length;
-    this.#bytes.set(value, this.#start);
-  }
-
-  binaryString(text: string): void {
-    this.#reserve(text.length);
-    this.#start -= text.length;
-    let seen = 0;
-    for (let i = 0; i < text.length; i++) {
-      const code = text.charCodeAt(i);
-      seen |= code;
-      this.#bytes[this.#start + i] = code;
-    }
-    if (seen > 0xff) throw new RangeError("a key is a binary string: one character per byte");
-  }
-
-  #reserve(count: number): void {
-    if (count <= this.#start) return;
-    const grown = new Uint8Array(Math.max(this.#bytes.length * 2, this.length + count));
-    grown.set(this.#bytes.subarray(this.#start), grown.length - this.length);
-    this.#start = grown.length - this.length;
-    this.#bytes = grown;
-  }
-}
-
-const scratch = new ReverseWriter();

@@ -4,9 +4,9 @@
  */
 import type { Logger } from "#lib/base/index.ts";
 import { errorCodes, type Header, Http2Connection, type Http2Error, type Http2Limits } from "#lib/http/index.ts";
+import { ProtoError } from "#lib/protobuf/index.ts";
 import { framed, isOneMessage, MessageBuffer, messageHeadBytes } from "./message-buffer.ts";
 import type { Method, ServerCall, StreamHandler, StreamMethod, UnaryMethod } from "./method.ts";
-import { ProtoError } from "./proto.ts";
 import { codes, encodeMessage, RpcError } from "./status.ts";
 
 export interface ServerConnectionOptions {

@@ -1,6 +1,7 @@
 /** DNS over TCP: messages framed by their length (RFC 7766). For large answers; connections are few and short. */
 import type { Socket, TCPSocketListener } from "bun";
 import type { Logger } from "#lib/base/index.ts";
+import { BufferedWriter } from "#lib/socket/io.ts";
 import type { DnsServer } from "./server.ts";
 import { messageBytesMax, u16 } from "./wire.ts";
 
@@ -15,8 +16,7 @@ interface Connection {
   /** Address of the client. */
   source: string;
   received: Uint8Array;
-  unsent: Uint8Array[];
-  unsentBytes: number;
+  readonly writer: BufferedWriter;
 }
 
 export class DnsTcpListener {
@@ -39,10 +39,13 @@ export class DnsTcpListener {
       socket: {
         open: (socket) => this.#open(socket),
         data: (socket, bytes) => this.#receive(socket, bytes),
-        drain: flush,
+        drain: ({ data }) => data.writer.drained(),
         timeout: (socket) => void socket.end(),
         end: (socket) => void socket.end(),
-        close: ({ data }) => void this.#count(data.source, -1),
+        close: ({ data }) => {
+          data.writer.closed();
+          this.#count(data.source, -1);
+        },
         error: (_socket, error) => options.log.debug("TCP error", { error }),
       },
     });
@@ -54,7 +57,7 @@ export class DnsTcpListener {
 
   #open(socket: Socket<Connection>): void {
     const source = socket.remoteAddress;
-    socket.data = { source, received: new Uint8Array(0), unsent: [], unsentBytes: 0 };
+    socket.data = { source, received: new Uint8Array(0), writer: new BufferedWriter(socket) };
     const ofSource = this.#count(source, 1);
     if (this.#connections > connectionsMax || ofSource > connectionsPerSourceMax) socket.terminate();
     else socket.timeout(idleSeconds);
@@ -89,22 +92,7 @@ function send(socket: Socket<Connection>, answer: Uint8Array): void {
   const framed = new Uint8Array(answer.length + 2);
   framed.set([answer.length >> 8, answer.length & 255]);
   framed.set(answer, 2);
-  const connection = socket.data;
-  connection.unsent.push(framed);
-  connection.unsentBytes += framed.length;
-  if (connection.unsentBytes > unsentBytesMax) socket.terminate();
-  else flush(socket);
-}
-
-function flush(socket: Socket<Connection>): void {
-  const connection = socket.data;
-  for (let next = connection.unsent[0]; next !== undefined; next = connection.unsent[0]) {
-    const written = Math.max(socket.write(next), 0);
-    connection.unsentBytes -= written;
-    if (written < next.length) {
-      connection.unsent[0] = next.subarray(written);
-      return;
-    }
-    connection.unsent.shift();
-  }
+  const { writer } = socket.data;
+  if (writer.queuedBytes + framed.length > unsentBytesMax) socket.terminate();
+  else writer.write(framed);
 }

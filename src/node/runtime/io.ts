@@ -9,5 +9,4 @@ export {
 export { findMissing, readHostFacts } from "./embedded/agent/preflight.ts";
 export { detectCgroups } from "./embedded/cgroup.ts";
 export type { EmbeddedImages } from "./images/service.ts";
-export { byteStreamOf } from "./streams/byte-stream.ts";
 export { createCriRuntime, destroyCriRuntime } from "./cri/cri-runtime.ts";

@@ -1,6 +1,6 @@
 /** Inputs that grow, by the part of the server that reads them. To add one, add a member. */
 import { environmentOf } from "#node/kubelet/containers/environment.ts";
-import { createWebSocket, encodeFrame } from "#lib/base/index.ts";
+import { createWebSocket, encodeFrame } from "#lib/websocket/index.ts";
 import { configMap, deployment, pod, service } from "../../integration/apiserver/fixtures.ts";
 import type { TestServer } from "../../integration/apiserver/harness.ts";
 import type { Work } from "./growth.ts";
@@ -277,6 +277,8 @@ const node: Readonly<Record<string, Input>> = {
     fragment[0] = 0;
     const sent = new Uint8Array(fragment.length * Math.floor(n / fragment.length));
     for (let at = 0; at < sent.length; at += fragment.length) sent.set(fragment, at);
+    // The first frame begins a binary message, and the others continue it.
+    sent[0] = 2;
     const readable = new ReadableStream<Uint8Array>({
       start(controller) {
         controller.enqueue(sent);

@@ -4,7 +4,8 @@ import { createKubeletConnector } from "#apiserver/outbound/kubelet-connector.ts
 import { createSystemWorld } from "#lib/base/io.ts";
 import { serveKubelet, type KubeletServer } from "#node/kubelet/io.ts";
 import { SpdyConnection } from "#lib/spdy/index.ts";
-import { createByteReader, encodeFrame } from "#lib/base/index.ts";
+import { createByteReader } from "#lib/base/index.ts";
+import { encodeFrame } from "#lib/websocket/index.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { type ByteStream, type ContainerScript } from "#node/runtime/index.ts";
 import { startKubelet, type TestKubelet } from "./harness.ts";

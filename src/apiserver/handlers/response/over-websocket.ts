@@ -3,7 +3,8 @@
  * Logs come in binary messages, or in base64 with the protocol `base64.binary.k8s.io`.
  */
 import { offeredProtocols } from "#api/index.ts";
-import { acceptKeyOf, concatBytes, createWebSocket, type WebSocketConnection } from "#lib/base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
+import { acceptKeyOf, createWebSocket, type WebSocketConnection } from "#lib/websocket/index.ts";
 import type { RequestContext } from "../../context.ts";
 import type { Tunnel } from "../../types.ts";
 

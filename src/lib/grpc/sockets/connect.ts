@@ -3,10 +3,10 @@ import type { Socket, SocketHandler } from "bun";
 import { checkServerIdentity } from "node:tls";
 import type { PeerCertificate } from "node:tls";
 import { joinHostPort, type World } from "#lib/base/index.ts";
+import { alpnList, SocketWriter } from "#lib/socket/io.ts";
 import { ClientConnection } from "../client-connection.ts";
 import type { CallEvents, ClientCall, ClientMethod } from "../client-connection.ts";
 import type { Init } from "../proto.ts";
-import { alpnHttp2, SocketWriter } from "./socket-writer.ts";
 import type { RpcError } from "../status.ts";
 
 export interface ClientTls {
@@ -47,7 +47,7 @@ const pingIntervalMs = 10_000;
 
 interface State {
   readonly connection: ClientConnection;
-  readonly writer: SocketWriter<State>;
+  readonly writer: SocketWriter;
 }
 
 export function connectGrpc(options: ConnectOptions): Promise<GrpcConnection> {
@@ -154,7 +154,7 @@ function tlsOptions(hostname: string, tls: ClientTls): object {
     ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),
     serverName: hostname,
     rejectUnauthorized: true,
-    ALPNProtocols: alpnHttp2,
+    ALPNProtocols: alpnList("h2"),
   };
 }
 
@@ -172,28 +172,14 @@ function newState(
   { hostname, port, tls }: ConnectOptions,
   events: { readonly onGoAway: () => void; readonly onError: (error: Error) => void; readonly onPong: () => void },
 ): State {
-  let isOver = false;
-  const connection = new ClientConnection({
+  const connection: ClientConnection = new ClientConnection({
     authority: joinHostPort(hostname, port),
     scheme: tls === undefined ? "http" : "https",
-    onOutput: () => writer.schedule(),
+    // With a single call, no further output is expected in this turn of the event loop.
+    onOutput: () => (connection.callCount === 1 ? writer.flush() : writer.schedule(setImmediate)),
     ...events,
-    onError: (error) => {
-      isOver = true;
-      events.onError(error);
-    },
   });
-  const writer = new SocketWriter(socket, {
-    get output() {
-      return connection.output;
-    },
-    get isIdle() {
-      return connection.callCount === 1;
-    },
-    get isOver() {
-      return isOver;
-    },
-    sent: (count) => connection.sent(count),
-  });
+  const writer = new SocketWriter(connection);
+  writer.open(socket);
   return { connection, writer };
 }

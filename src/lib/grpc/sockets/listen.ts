@@ -1,9 +1,9 @@
 /** A gRPC server on a TCP port, plain or with TLS and client certificates, or on a Unix socket. */
 import type { Socket } from "bun";
 import { type ListenAddress, type Logger, reopenListener, tlsCiphers } from "#lib/base/index.ts";
+import { alpnList, SocketWriter } from "#lib/socket/io.ts";
 import type { Method } from "../method.ts";
 import { ServerConnection } from "../server-connection.ts";
-import { alpnHttp2, SocketWriter } from "./socket-writer.ts";
 import { RpcError } from "../status.ts";
 
 export interface GrpcServerOptions {
@@ -33,10 +33,12 @@ const handshakeSeconds = 15;
 const keepAliveMs = 30_000;
 /** Time for open calls when the server closes. */
 const closeMs = 3_000;
+/** A client has this long to read the last output and to close. */
+const lingerMs = 300;
 
 interface Client {
   readonly connection: ServerConnection;
-  readonly writer: SocketWriter<Client>;
+  readonly writer: SocketWriter;
   isSecure: boolean;
   /** Data that arrived before Bun reported the handshake. */
   early: Uint8Array[];
@@ -145,26 +147,17 @@ const tlsOptions = ({ key, cert, clientCa }: NonNullable<GrpcServerOptions["tls"
   requestCert: true,
   rejectUnauthorized: false,
   ciphers: tlsCiphers,
-  ALPNProtocols: alpnHttp2,
+  ALPNProtocols: alpnList("h2"),
 });
 
 function newClient(socket: Socket<Client>, options: GrpcServerOptions): Client {
-  const connection = new ServerConnection({
+  const connection: ServerConnection = new ServerConnection({
     methods: options.methods,
     log: options.log,
-    onOutput: () => writer.schedule(),
+    // Without open calls, no further output is expected in this turn of the event loop.
+    onOutput: () => (connection.isIdle ? writer.flush() : writer.schedule(setImmediate)),
   });
-  const writer = new SocketWriter(socket, {
-    get output() {
-      return connection.output;
-    },
-    get isIdle() {
-      return connection.isIdle;
-    },
-    get isOver() {
-      return connection.isOver;
-    },
-    sent: (count) => connection.sent(count),
-  });
+  const writer = new SocketWriter(connection, { lingerMs });
+  writer.open(socket);
   return { connection, writer, isSecure: false, early: [], isPaused: false };
 }

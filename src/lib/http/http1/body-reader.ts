@@ -1,7 +1,8 @@
 /** The body of an HTTP/1.1 message, without its framing (RFC 9112 §6 and §7). */
 import { HttpError } from "../message.ts";
 import type { Header } from "../http2/hpack.ts";
-import { type Framing, type HeadLimits, headLength, parseTrailers } from "./head.ts";
+import { type Framing, parseTrailers } from "./head.ts";
+import { type HeadLimits, headLength } from "./head-parser.ts";
 
 export interface BodyParts {
   onData(bytes: Uint8Array): void;

@@ -13,7 +13,8 @@ import {
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
 import { type BodyFormat, formatRequest } from "./format.ts";
-import { headLength, type HeadLimits, parseResponse } from "./head.ts";
+import { parseResponse } from "./head.ts";
+import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 

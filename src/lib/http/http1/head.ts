@@ -1,15 +1,9 @@
 /**
- * Heads of HTTP/1.1 messages (RFC 9112). Whatever two programs could read in two ways is refused, because requests could
- * be smuggled past the rules of a proxy: bare line feeds, spaces before a colon, folded lines, repeated or contradicting
- * lengths. Pure.
+ * Interprets the heads of HTTP/1.1 messages (RFC 9112): the target, the framing of the body, and the hop-by-hop headers.
+ * Repeated or contradicting lengths are refused, because requests could be smuggled past the rules of a proxy with them.
  */
-import type { Header } from "../http2/hpack.ts";
-import { HttpError, type RequestHead, type ResponseHead } from "../message.ts";
-
-export interface HeadLimits {
-  readonly bytesMax: number;
-  readonly headersMax: number;
-}
+import { type Header, HttpError, type RequestHead, type ResponseHead } from "../message.ts";
+import { type HeadLimits, parseFieldSection, parseRequestHead, parseResponseHead } from "./head-parser.ts";
 
 export type Framing =
   | { readonly type: "none" }
@@ -29,24 +23,14 @@ export interface ReceivedHead<Head> {
   readonly expectsContinue: boolean;
 }
 
-/** Length of the head with its empty line. Undefined: it is not complete. */
-export function headLength(bytes: Uint8Array, { bytesMax }: HeadLimits): number | undefined {
-  const end = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf("\r\n\r\n");
-  if (end > bytesMax || (end < 0 && bytes.length > bytesMax)) throw new HttpError(431, "the headers are too long");
-  return end < 0 ? undefined : end + 4;
-}
-
 export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHead<RequestHead> {
-  const [line = "", ...lines] = linesOf(bytes);
-  const match = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([!-~]+) HTTP\/1\.([01])$/.exec(line);
-  if (match === null) throw new HttpError(400, "the request line is not valid");
-  const [, method = "", uri = "", minor] = match;
-  const fields = parseFields(lines, limits);
-  const framing = requestFraming(fields, minor!);
+  const { method, target: uri, minor, fields: received } = parseRequestHead(bytes, limits);
+  const fields = sortFields(received);
+  const framing = requestFraming(fields, minor);
   const target = parseTarget(uri, method);
   // RFC 9112 §3.2.2: the host of an absolute address takes precedence.
   const authority = (target.authority ?? fields.host ?? "").toLowerCase();
-  if (fields.hosts > 1 || (fields.hosts === 0 && minor === "1") || !isAuthority(authority)) {
+  if (fields.hosts > 1 || (fields.hosts === 0 && minor === 1) || !isAuthority(authority)) {
     throw new HttpError(400, "the header Host is missing or not valid");
   }
   return {
@@ -56,25 +40,22 @@ export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHea
       target: target.path,
       headers: fields.headers,
       hasBody: framing.type !== "none",
-      upgrade: minor === "1" && fields.connection.has("upgrade") ? upgradeOf(fields) : undefined,
+      upgrade: minor === 1 && fields.connection.has("upgrade") ? upgradeOf(fields) : undefined,
     },
     framing,
-    minor: minor === "1" ? 1 : 0,
-    isKept: minor === "1" ? !fields.connection.has("close") : fields.connection.has("keep-alive"),
-    expectsContinue: minor === "1" && fields.expectsContinue,
+    minor,
+    isKept: minor === 1 ? !fields.connection.has("close") : fields.connection.has("keep-alive"),
+    expectsContinue: minor === 1 && fields.expectsContinue,
   };
 }
 
 /** `method`: that of the request. */
 export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: string): ReceivedHead<ResponseHead> {
-  const [line = "", ...lines] = linesOf(bytes);
-  const match = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/.exec(line);
-  if (match === null) throw new HttpError(502, "the status line is not valid");
-  const status = Number(match[2]);
-  const fields = parseFields(lines, limits);
+  const { status, minor, fields: received } = parseResponseHead(bytes, limits);
+  const fields = sortFields(received);
   const hasNone = method === "HEAD" || status < 200 || status === 204 || status === 304;
   const framing: Framing = hasNone ? { type: "none" } : (sentFraming(fields) ?? { type: "untilClose" });
-  const isPersistent = match[1] === "1" ? !fields.connection.has("close") : fields.connection.has("keep-alive");
+  const isPersistent = minor === 1 ? !fields.connection.has("close") : fields.connection.has("keep-alive");
   return {
     head: {
       status,
@@ -83,7 +64,7 @@ export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: str
       upgrade: status === 101 ? fields.upgrade : undefined,
     },
     framing,
-    minor: match[1] === "1" ? 1 : 0,
+    minor,
     isKept: isPersistent && framing.type !== "untilClose",
     expectsContinue: false,
   };
@@ -91,7 +72,7 @@ export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: str
 
 /** The fields behind the last chunk. */
 export function parseTrailers(bytes: Uint8Array, limits: HeadLimits): readonly Header[] {
-  return bytes.length === 0 ? [] : parseFields(linesOf(bytes), limits).headers;
+  return bytes.length === 0 ? [] : sortFields(parseFieldSection(bytes, limits)).headers;
 }
 
 interface Fields {
@@ -120,16 +101,14 @@ const ofConnection: ReadonlySet<string> = new Set([
 ]);
 const noOptions: ReadonlySet<string> = new Set();
 
-function parseFields(lines: readonly string[], { headersMax }: HeadLimits): Fields {
-  if (lines.length > headersMax) throw new HttpError(431, "there are too many headers");
+/** Separates the hop-by-hop headers from those that are passed on. */
+function sortFields(fields: readonly Header[]): Fields {
   const headers: Header[] = [];
   const special = new Map<string, string[]>();
-  for (const line of lines) {
-    const colon = line.indexOf(":");
-    const name = nameOf(line.slice(0, Math.max(colon, 0)));
-    const value = trimmed(line, colon + 1);
-    if (ofConnection.has(name)) special.set(name, [...(special.get(name) ?? []), value]);
-    else headers.push([name, value]);
+  for (const field of fields) {
+    const name = field[0];
+    if (ofConnection.has(name)) special.set(name, [...(special.get(name) ?? []), field[1]]);
+    else headers.push(field);
   }
   const lengths = headers.filter(([name]) => name === "content-length").map(([, value]) => value);
   const connection = special.has("connection") ? optionsOf(special.get("connection")!) : noOptions;
@@ -159,8 +138,8 @@ function upgradeOf({ upgrade = "" }: Fields): string | undefined {
   return /^[\w./-]+$/.test(upgrade) && !/^h2c?$/i.test(upgrade) ? upgrade : undefined;
 }
 
-function requestFraming(fields: Fields, minor: string): Framing {
-  if (minor === "0" && fields.transferEncodings.length > 0) {
+function requestFraming(fields: Fields, minor: 0 | 1): Framing {
+  if (minor === 0 && fields.transferEncodings.length > 0) {
     throw new HttpError(400, "HTTP/1.0 has no Transfer-Encoding");
   }
   return sentFraming(fields) ?? { type: "none" };
@@ -190,35 +169,4 @@ function parseTarget(uri: string, method: string): { readonly authority?: string
 /** A host name, an IPv4 or IPv6 address, with or without a port. Empty for HTTP/1.0. */
 export function isAuthority(text: string): boolean {
   return text.length <= 300 && /^([a-z0-9_.-]*|\[[0-9a-f:.]+\])(:\d{1,5})?$/i.test(text);
-}
-
-function linesOf(bytes: Uint8Array): string[] {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length - 4).toString("latin1");
-  const lines = text.split("\r\n");
-  if (lines.some((line) => controls.test(line))) throw new HttpError(400, "a header has a control character");
-  return lines;
-}
-
-// eslint-disable-next-line no-control-regex
-const controls = /[\0-\x08\n-\x1f\x7f]/;
-const names = new Map<string, string>();
-const namesMax = 1_000;
-
-/** In lower case. Throws if it is not a token. */
-function nameOf(raw: string): string {
-  const known = names.get(raw);
-  if (known !== undefined) return known;
-  if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(raw)) throw new HttpError(400, "the name of a header is not valid");
-  const name = raw.toLowerCase();
-  if (names.size < namesMax && raw.length < 64) names.set(raw, name);
-  return name;
-}
-
-function trimmed(line: string, start: number): string {
-  let from = start;
-  let to = line.length;
-  const isBlank = (at: number): boolean => line.charCodeAt(at) === 32 || line.charCodeAt(at) === 9;
-  while (from < to && isBlank(from)) from++;
-  while (to > from && isBlank(to - 1)) to--;
-  return line.slice(from, to);
 }

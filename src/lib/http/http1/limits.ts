@@ -1,4 +1,4 @@
-import type { HeadLimits } from "./head.ts";
+import type { HeadLimits } from "./head-parser.ts";
 
 export const headLimitsDefault: HeadLimits = { bytesMax: 32 * 1024, headersMax: 100 };
 /** The socket is paused while so many bytes are not read. */

@@ -18,7 +18,8 @@ import {
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
 import { BodyFormat, formatResponse } from "./format.ts";
-import { headLength, type HeadLimits, parseRequest, type ReceivedHead } from "./head.ts";
+import { parseRequest, type ReceivedHead } from "./head.ts";
+import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
 import { OutputBuffer } from "./output-buffer.ts";
 

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { Http1ClientConnection } from "../http1/client-connection.ts";
 import { Http2ClientConnection } from "../http2/client-connection.ts";
 import type { BodyWriter, ClientConnection, RequestHead, ResponseEvents } from "../message.ts";
-import { SocketPump } from "./socket-pump.ts";
+import { HttpSocket } from "./http-socket.ts";
 
 export interface Server {
   readonly address: string;
@@ -31,7 +31,7 @@ export class ConnectionError extends Error {
 interface Link {
   readonly key: string;
   readonly connection: ClientConnection;
-  readonly pump: SocketPump<Link>;
+  readonly pump: HttpSocket;
   socket: Socket<Link> | undefined;
   isOpen: boolean;
 }
@@ -125,12 +125,12 @@ export class ClientPool {
     const connection = isHttp2
       ? new Http2ClientConnection({ onChange, scheme: "http" })
       : new Http1ClientConnection({ onChange });
-    const link: Link = { key, connection, pump: new SocketPump(connection), socket: undefined, isOpen: false };
+    const link: Link = { key, connection, pump: new HttpSocket(connection), socket: undefined, isOpen: false };
     this.#open.set(key, (this.#open.get(key) ?? new Set()).add(link));
     const close = (reason: Error): void => {
       clearTimeout(timer);
       this.#remove(link);
-      link.pump.closed(reason);
+      link.pump.lost(reason);
     };
     const timer = setTimeout(() => {
       close(new Error("connecting took too long"));
@@ -144,6 +144,7 @@ export class ClientPool {
         socket.data = link;
         socket.setNoDelay(true);
         link.pump.open(socket);
+        link.pump.flush();
       },
       data: (socket, bytes) => socket.data.pump.received(bytes),
       drain: (socket) => socket.data.pump.drained(),

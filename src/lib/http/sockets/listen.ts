@@ -3,11 +3,12 @@ import type { Socket, TCPSocketListener } from "bun";
 import { createSecureContext } from "node:tls";
 import { tlsCiphers, withoutMapping } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
+import { alpnList } from "#lib/socket/io.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import { Http1ServerConnection } from "../http1/server-connection.ts";
 import { Http2ServerConnection } from "../http2/server-connection.ts";
 import type { OnRequest, ServerConnection } from "../message.ts";
-import { SocketPump } from "./socket-pump.ts";
+import { HttpSocket } from "./http-socket.ts";
 
 export interface HttpServerOptions {
   readonly hostname: string;
@@ -69,7 +70,7 @@ class Link implements LimitedConnection {
   readonly address: string;
   /** Undefined before the version of the protocol is known. */
   connection: ServerConnection | undefined;
-  pump: SocketPump<Link> | undefined;
+  pump: HttpSocket | undefined;
   /** What came before. */
   early: Uint8Array | undefined;
   /** Set if the client is an ACME server. */
@@ -89,13 +90,14 @@ class Link implements LimitedConnection {
 
   begin(connection: ServerConnection, limits: ClientLimits): void {
     this.connection = connection;
-    this.pump = new SocketPump(connection, () => {
+    this.pump = new HttpSocket(connection, () => {
       const { unsentBytes } = connection;
       if (unsentBytes === this.#unsentBytes) return;
       this.#unsentBytes = unsentBytes;
       limits.setUnsent(this, unsentBytes);
     });
     this.pump.open(this.#socket);
+    this.pump.flush();
     if (this.early !== undefined) this.pump.received(this.early);
     this.early = undefined;
   }
@@ -175,12 +177,12 @@ export function listenHttp(options: HttpServerOptions): HttpServer {
         if (socket.data.pump === undefined) socket.end();
         else socket.data.pump.ended();
       },
-      error: (socket, error) => socket.data.pump?.closed(error),
+      error: (socket, error) => socket.data.pump?.lost(error),
       close({ data: link }) {
         links.delete(link);
         limits.delete(link);
         if (links.size === 0) onEmpty();
-        link.pump?.closed(new Error("the client closed the connection"));
+        link.pump?.lost(new Error("the client closed the connection"));
       },
     },
   });
@@ -228,6 +230,5 @@ const useCertificate = (socket: Socket<Link>, context: TlsContext): void =>
   (socket as unknown as { setKeyCert(context: TlsContext): void }).setKeyCert(context);
 
 const challengeProtocol = "acme-tls/1";
-/** As TLS sends the list: each name with its length in front. */
-const protocols = Buffer.from("\x02h2\x08http/1.1", "latin1");
-const challengeOnly = Buffer.from(`\x0a${challengeProtocol}`, "latin1");
+const protocols = alpnList("h2", "http/1.1");
+const challengeOnly = alpnList(challengeProtocol);

@@ -11,7 +11,8 @@ import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { openFilesMax } from "#lib/base/io.ts";
 import { Connections, tlsCiphers, type World } from "#lib/base/index.ts";
-import { byteStreamOf } from "#node/runtime/io.ts";
+import { formatHead } from "#lib/http/http1/index.ts";
+import { byteStreamOf } from "#lib/socket/index.ts";
 import type { Peer } from "./access/gate.ts";
 import type { KubeletApi } from "./routes.ts";
 import type { Session } from "./session.ts";
@@ -201,20 +202,15 @@ async function upgrade(
   const result = request ? await client.upgrade(request) : badRequest();
   if (result instanceof Response) {
     const body = await result.text();
-    const lines = [
-      `HTTP/1.1 ${result.status} ${result.statusText || "Refused"}`,
-      "Content-Type: text/plain; charset=utf-8",
-    ];
-    socket.end(
-      `${[...lines, `Content-Length: ${Buffer.byteLength(body)}`, "Connection: close"].join("\r\n")}\r\n\r\n${body}`,
-    );
+    const refusal = formatHead(`HTTP/1.1 ${result.status} ${result.statusText || "Refused"}`, [
+      ["Content-Type", "text/plain; charset=utf-8"],
+      ["Content-Length", String(Buffer.byteLength(body))],
+      ["Connection", "close"],
+    ]);
+    socket.end(refusal + body);
     return;
   }
-  const lines = [
-    "HTTP/1.1 101 Switching Protocols",
-    ...[...result.headers].map(([name, value]) => `${name}: ${value}`),
-  ];
-  socket.write(`${lines.join("\r\n")}\r\n\r\n`);
+  socket.write(formatHead("HTTP/1.1 101 Switching Protocols", result.headers));
   await result.serve(byteStreamOf(socket, head));
   socket.end();
 }

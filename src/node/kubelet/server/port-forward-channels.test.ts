@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { servePortChannels } from "./port-forward-channels.ts";
-import type { WebSocketConnection } from "#lib/base/index.ts";
+import type { WebSocketConnection } from "#lib/websocket/index.ts";
 
 test("a client that is gone at once ends the session without an error, whatever the pod does", async () => {
   const socket: WebSocketConnection = {

@@ -1,5 +1,6 @@
 /** Port forwarding. Each connection into the pod is a pair of SPDY streams: one for data, one for errors. */
-import { createWebSocket, type WebSocketConnection, type World } from "#lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { createWebSocket, type WebSocketConnection } from "#lib/websocket/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
 import type { SessionOptions, Transport } from "./session.ts";
 import { SpdyConnection, type SpdyStream } from "#lib/spdy/index.ts";

@@ -1,5 +1,6 @@
 /** The sessions of exec and attach: reads the options of the request, and joins its client with the process. */
-import { createWebSocket, type World } from "#lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { createWebSocket } from "#lib/websocket/index.ts";
 import { type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import { RequestError } from "./request-error.ts";
 import {

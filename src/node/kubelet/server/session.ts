@@ -1,5 +1,6 @@
 /** Upgrades of HTTP requests to sessions: exec, attach and port-forward over WebSocket or SPDY. */
-import { acceptKeyOf, type World } from "#lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
+import { acceptKeyOf } from "#lib/websocket/index.ts";
 import type { ByteStream } from "#node/runtime/index.ts";
 import { RequestError } from "./request-error.ts";
 

@@ -1,6 +1,7 @@
 /** The client of exec or attach over WebSocket. The first byte of a message is its channel. */
 import type { RemoteCommandClient, RemoteCommandStreams } from "./remote-command.ts";
-import { concatBytes, type WebSocketConnection } from "#lib/base/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
+import type { WebSocketConnection } from "#lib/websocket/index.ts";
 
 /**
  * Since v5 (KEP-4006) a client can end its input. Since v4 the error channel carries a Status; before, only the text of

@@ -6,6 +6,7 @@
  */
 import type { Socket, SocketHandler, TCPSocketListener } from "bun";
 import { anyAddress, type Cancel, type IpFamily, type World } from "#lib/base/index.ts";
+import { BufferedWriter } from "#lib/socket/io.ts";
 import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
@@ -109,9 +110,9 @@ interface NodePort {
 /** One side of a forwarded connection. */
 interface Side {
   peer: Socket<Side> | undefined;
-  /** Bytes that the kernel did not take yet. The peer is paused while there are any. */
-  pending: Uint8Array[];
-  /** The peer has sent everything: end once `pending` is empty. */
+  /** The peer is paused while this writer is full. */
+  readonly writer: BufferedWriter;
+  /** The peer has sent everything, so this side ends when its writer is empty. */
   ending: boolean;
 }
 
@@ -135,7 +136,7 @@ class TcpNodePort implements NodePort {
       socket: {
         ...passOn,
         open: (socket) => {
-          socket.data = newSide();
+          socket.data = newSide(socket);
           socket.pause();
           void this.#connect(socket);
         },
@@ -159,9 +160,13 @@ class TcpNodePort implements NodePort {
       });
       if (backend === undefined) break;
       try {
-        const data = newSide(client);
         const { address: hostname, port } = backend;
-        const server = await Bun.connect<Side>({ hostname, port, allowHalfOpen: true, data, socket: passOn });
+        const server = await Bun.connect<Side>({
+          hostname,
+          port,
+          allowHalfOpen: true,
+          socket: { ...passOn, open: (socket) => void (socket.data = newSide(socket, client)) },
+        });
         if (client.readyState <= 0) {
           server.terminate();
           return;
@@ -178,8 +183,13 @@ class TcpNodePort implements NodePort {
   }
 }
 
-function newSide(peer?: Socket<Side>): Side {
-  return { peer, pending: [], ending: false };
+function newSide(socket: Socket<Side>, peer?: Socket<Side>): Side {
+  const onDrained = (): void => {
+    if (side.ending) socket.shutdown();
+    side.peer?.resume();
+  };
+  const side: Side = { peer, writer: new BufferedWriter(socket, { onDrained }), ending: false };
+  return side;
 }
 
 /** Handles both sides alike: forwards bytes to the peer, at the speed of the slower side. */
@@ -187,32 +197,19 @@ const passOn: SocketHandler<Side> = {
   data(socket, bytes) {
     const { peer } = socket.data;
     if (peer === undefined) return;
-    send(peer, bytes);
-    if (peer.data.pending.length > 0) socket.pause();
+    peer.data.writer.write(bytes);
+    if (peer.data.writer.isFull) socket.pause();
   },
-  drain(socket) {
-    const { pending, peer } = socket.data;
-    while (pending.length > 0) {
-      const [first] = pending;
-      if (first === undefined) break;
-      const written = socket.write(first);
-      if (written < first.length) {
-        pending[0] = first.subarray(Math.max(written, 0));
-        return;
-      }
-      pending.shift();
-    }
-    if (socket.data.ending) socket.shutdown();
-    peer?.resume();
-  },
+  drain: (socket) => socket.data.writer.drained(),
   end(socket) {
     const { peer } = socket.data;
     if (peer === undefined) return;
     peer.data.ending = true;
-    if (peer.data.pending.length === 0) peer.shutdown();
+    if (!peer.data.writer.isFull) peer.shutdown();
   },
   close(socket, error) {
     const { peer } = socket.data;
+    socket.data.writer.closed();
     socket.data.peer = undefined;
     if (peer === undefined) return;
     peer.data.peer = undefined;
@@ -221,22 +218,12 @@ const passOn: SocketHandler<Side> = {
       return;
     }
     peer.data.ending = true;
-    if (peer.data.pending.length === 0) peer.end();
+    if (!peer.data.writer.isFull) peer.end();
   },
   error(socket) {
     socket.data.peer?.terminate();
   },
 };
-
-function send(socket: Socket<Side>, bytes: Uint8Array): void {
-  if (socket.data.pending.length > 0) {
-    socket.data.pending.push(bytes.slice());
-    return;
-  }
-  const written = socket.write(bytes);
-  // Bun reuses the memory of `bytes`, so bytes that must wait are copied.
-  if (written < bytes.length) socket.data.pending.push(bytes.slice(Math.max(written, 0)));
-}
 
 interface UdpFlow {
   readonly socket: Bun.udp.ConnectedSocket<"uint8array">;

@@ -3,12 +3,11 @@
  * is the client, with SPDY: over WebSockets these servers cannot be told that the input has ended.
  */
 import { connect, type Socket } from "node:net";
-import type { ByteStream } from "#lib/base/index.ts";
+import { type ByteStream, errorMessage } from "#lib/base/index.ts";
+import { formatHead, sendUpgrade } from "#lib/http/http1/index.ts";
 import { SpdyConnection } from "#lib/spdy/index.ts";
-import { byteStreamOf } from "../streams/byte-stream.ts";
 import { type ProcessSession, RuntimeError } from "../types.ts";
 
-const headBytesMax = 16 * 1024;
 const handshakeMsMax = 30_000;
 const endOfTransmission = Uint8Array.of(4);
 
@@ -67,28 +66,23 @@ async function upgrade(url: URL): Promise<{ readonly socket: Socket; readonly by
   if (url.protocol !== "http:")
     throw new RuntimeError("Unsupported", `turn off TLS of the runtime's server ${url.origin}`);
   const socket = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port), noDelay: true });
-  const headers = ["Connection: Upgrade", "Upgrade: SPDY/3.1", "X-Stream-Protocol-Version: v4.channel.k8s.io"];
-  socket.write(
-    [`POST ${url.pathname} HTTP/1.1`, `Host: ${url.host}`, "Content-Length: 0", ...headers, "\r\n"].join("\r\n"),
-  );
-  return new Promise((resolve, reject) => {
-    const fail = (why: string) => {
-      socket.destroy();
-      reject(new RuntimeError("StartFailed", `the runtime's streaming server at ${url.host}: ${why}`));
-    };
-    let received = Buffer.alloc(0);
-    const onData = (chunk: Buffer) => {
-      received = Buffer.concat([received, chunk]);
-      const end = received.indexOf("\r\n\r\n");
-      if (end < 0) return received.length > headBytesMax ? fail("the answer is too long") : undefined;
-      const line = received.toString("latin1", 0, received.indexOf("\r\n"));
-      if (line.split(" ")[1] !== "101") return fail(line);
-      socket.off("data", onData).setTimeout(0);
-      resolve({ socket, bytes: byteStreamOf(socket, received.subarray(end + 4)) });
-    };
-    socket.on("data", onData).on("error", ({ message }) => fail(message));
-    socket.on("close", () => fail("the connection has ended")).setTimeout(handshakeMsMax, () => fail("no answer"));
-  });
+  socket.setTimeout(handshakeMsMax, () => socket.destroy(new Error("no answer")));
+  const head = formatHead(`POST ${url.pathname} HTTP/1.1`, [
+    ["Host", url.host],
+    ["Content-Length", "0"],
+    ["Connection", "Upgrade"],
+    ["Upgrade", "SPDY/3.1"],
+    ["X-Stream-Protocol-Version", "v4.channel.k8s.io"],
+  ]);
+  try {
+    const { response, stream } = await sendUpgrade(socket, head);
+    if (response.status !== 101) throw new Error(`HTTP status ${response.status}`);
+    socket.setTimeout(0);
+    return { socket, bytes: stream };
+  } catch (error) {
+    socket.destroy();
+    throw new RuntimeError("StartFailed", `the runtime's streaming server at ${url.host}: ${errorMessage(error)}`);
+  }
 }
 
 /** A session for a command whose output comes as a whole at its end. */

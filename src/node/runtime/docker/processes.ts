@@ -2,7 +2,7 @@
 import type { Duplex } from "node:stream";
 import type Docker from "dockerode";
 import type { Clock } from "#lib/base/index.ts";
-import { byteStreamOf } from "../streams/byte-stream.ts";
+import { byteStreamOf } from "#lib/socket/index.ts";
 import {
   type ByteStream,
   type ExecOptions,

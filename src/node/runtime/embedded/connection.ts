@@ -1,5 +1,6 @@
 /** One framed connection between agent and shim, either end. */
 import type { Socket } from "bun";
+import { BufferedWriter } from "#lib/socket/io.ts";
 import {
   dataBytesMax,
   decodeAck,
@@ -36,14 +37,12 @@ export class Connection {
   readonly #early: { readonly kind: keyof ConnectionHandlers; readonly deliver: () => void }[] = [];
   readonly #decoder = new FrameDecoder();
   readonly #outgoing = new Map<number, OutgoingStream>();
-  readonly #queue: Uint8Array[] = [];
-  #socket: Socket<Connection> | undefined;
+  /** The `open` callback of the socket sets the writer, before any other code gets the connection. */
+  #writer: BufferedWriter | undefined;
   #closed = false;
-  #ending = false;
 
   attach(socket: Socket<Connection>): void {
-    this.#socket = socket;
-    this.flush();
+    this.#writer = new BufferedWriter(socket);
   }
 
   get closed(): boolean {
@@ -103,8 +102,7 @@ export class Connection {
 
   /** Closes after what is queued has been written. */
   end(): void {
-    this.#ending = true;
-    this.flush();
+    this.#writer?.end();
   }
 
   // Socket events.
@@ -113,25 +111,14 @@ export class Connection {
     for (const frame of this.#decoder.push(chunk)) this.#deliver(frame.type, frame.payload);
   }
 
-  flush(): void {
-    const socket = this.#socket;
-    if (!socket || this.#closed) return;
-    while (this.#queue.length > 0) {
-      const next = this.#queue[0]!;
-      const written = socket.write(next);
-      if (written < 0) return;
-      if (written < next.byteLength) {
-        this.#queue[0] = next.subarray(written);
-        return;
-      }
-      this.#queue.shift();
-    }
-    if (this.#ending) socket.end();
+  drained(): void {
+    this.#writer?.drained();
   }
 
   lost(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#writer?.closed();
     for (const state of this.#outgoing.values()) {
       for (const waiter of state.waiting.splice(0)) waiter.reject(new Error("the process is gone"));
     }
@@ -182,9 +169,7 @@ export class Connection {
   }
 
   #write(frame: Uint8Array): void {
-    if (this.#closed) return;
-    this.#queue.push(frame);
-    if (this.#queue.length === 1) this.flush();
+    this.#writer?.write(frame);
   }
 }
 
@@ -197,7 +182,7 @@ const socketEvents = {
       socket.terminate();
     }
   },
-  drain: (socket: Socket<Connection>) => socket.data.flush(),
+  drain: (socket: Socket<Connection>) => socket.data.drained(),
   close: (socket: Socket<Connection>) => socket.data.lost(),
   error: (socket: Socket<Connection>) => socket.data.lost(),
 };

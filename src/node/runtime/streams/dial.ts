@@ -1,13 +1,14 @@
 /** TCP connections from inside another network namespace. */
 import type { Socket } from "bun";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
+import { BufferedWriter } from "#lib/socket/io.ts";
 import { dialLoopback } from "../dial-loopback.ts";
 import type { ByteStream } from "../types.ts";
 
 interface Connection {
   reader?: ReadableStreamDefaultController<Uint8Array>;
   isEnded: boolean;
-  wakeWriter: () => void;
+  writer?: BufferedWriter;
 }
 
 /**
@@ -15,7 +16,7 @@ interface Connection {
  * it returns (node:net does not), so this thread is in the other namespace during synchronous code only.
  */
 export async function dialIn(networkNamespace: string, port: number): Promise<ByteStream> {
-  const connection: Connection = { isEnded: false, wakeWriter: () => undefined };
+  const connection: Connection = { isEnded: false };
   const connected = await dialLoopback(port, (hostname) =>
     inNetworkNamespace(networkNamespace, () =>
       Bun.connect({
@@ -23,14 +24,15 @@ export async function dialIn(networkNamespace: string, port: number): Promise<By
         port,
         allowHalfOpen: true,
         socket: {
+          open: (socket) => void (connection.writer = new BufferedWriter(socket)),
           data(socket, chunk) {
             connection.reader?.enqueue(chunk.slice());
             if ((connection.reader?.desiredSize ?? 0) <= 0) socket.pause();
           },
-          drain: () => connection.wakeWriter(),
+          drain: () => connection.writer?.drained(),
           end: () => end(connection),
-          error: () => end(connection),
-          close: () => end(connection),
+          error: () => close(connection),
+          close: () => close(connection),
         },
       }),
     ),
@@ -38,8 +40,12 @@ export async function dialIn(networkNamespace: string, port: number): Promise<By
   return streamOf(connected, connection);
 }
 
+function close(connection: Connection): void {
+  connection.writer?.closed();
+  end(connection);
+}
+
 function end(connection: Connection): void {
-  connection.wakeWriter();
   if (connection.isEnded) return;
   connection.isEnded = true;
   connection.reader?.close();
@@ -63,12 +69,10 @@ function streamOf(socket: Socket, connection: Connection): ByteStream {
     ),
     writable: new WritableStream<Uint8Array>({
       async write(chunk) {
-        for (let offset = 0; offset < chunk.length;) {
-          const written = socket.write(chunk, offset, chunk.length - offset);
-          if (written < 0) throw new Error("the connection is closed");
-          offset += written;
-          if (offset < chunk.length) await new Promise<void>((resolve) => (connection.wakeWriter = resolve));
-        }
+        const writer = connection.writer!;
+        writer.write(chunk);
+        await writer.whenDrained();
+        if (writer.isClosed) throw new Error("the connection is closed");
       },
       close: () => void socket.shutdown(),
       abort: () => void socket.terminate(),

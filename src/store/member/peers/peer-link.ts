@@ -9,6 +9,7 @@
  */
 import type { Socket, SocketHandler } from "bun";
 import { type Cancel, formats, type World } from "#lib/base/index.ts";
+import { SocketWriter } from "#lib/socket/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
 import { PeerFrameQueue, PeerFrameReader } from "./peer-frame.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
@@ -73,7 +74,8 @@ export function peerCertificate(member: { readonly clusterId: string; readonly m
 
 export class PeerLink {
   readonly #options: PeerLinkOptions;
-  readonly #queue = new PeerFrameQueue();
+  readonly #output = new PeerOutput();
+  readonly #writer = new SocketWriter(this.#output);
   readonly #reader = new PeerFrameReader((kind, payload) => this.#takeFrame(kind, payload));
   #state: "connecting" | "securing" | "greeting" | "open" | "closed" = "connecting";
   #socket: Socket<PeerLink> | undefined;
@@ -82,12 +84,8 @@ export class PeerLink {
   /** Data that arrived before the certificate was checked. */
   #early: Uint8Array[] = [];
   #earlyBytes = 0;
-  /** The piece that is being written. */
-  #output: Uint8Array | undefined;
-  #outputAt = 0;
-  #isBlocked = false;
-  #isFlushScheduled = false;
-  #hasWritten = false;
+  /** The writer had written this many bytes at the last beat. */
+  #writtenBytesAtBeat = 0;
   #silentBeats = 0;
   #cancelTimeout: Cancel;
   /** Resolves when the socket is gone. */
@@ -122,35 +120,34 @@ export class PeerLink {
 
   /** Bytes that wait here, without those in the kernel's buffer. */
   get queuedBytes(): number {
-    return this.#queue.bytes + (this.#output === undefined ? 0 : this.#output.length - this.#outputAt);
+    return this.#output.bytes;
   }
 
   /** Written at the end of this turn of the event loop, together with other frames. Only on an open link. */
   send(kind: PeerFrameKind, payload: Uint8Array): void {
-    this.#queue.push(kind, payload);
-    if (this.#isFlushScheduled || this.#isBlocked) return;
-    this.#isFlushScheduled = true;
-    queueMicrotask(() => {
-      this.#isFlushScheduled = false;
-      this.#flush();
-    });
+    this.#output.frames.push(kind, payload);
+    if (!this.#writer.isBlocked) this.#writer.schedule(queueMicrotask);
   }
 
   /** Called regularly. Sends a ping on an idle connection, and closes it when the other end is silent. */
   beat(): void {
     if (this.#state !== "open") return;
     if (++this.#silentBeats > silentBeatsMax) return this.fail("nothing was heard from it");
-    if (!this.#hasWritten && !this.#isBlocked) this.send("ping", new Uint8Array(0));
-    this.#hasWritten = false;
+    const { writtenBytes, isBlocked } = this.#writer;
+    if (writtenBytes === this.#writtenBytesAtBeat && !isBlocked) this.send("ping", new Uint8Array(0));
+    this.#writtenBytesAtBeat = writtenBytes;
   }
 
   /** Closes the link after the other end has received what was sent, if that does not take long. */
   end(): void {
     if (this.#state === "closed") return;
     const socket = this.#socket;
-    this.#flush();
+    this.#writer.flush();
+    // A write that fails closes the link.
+    if (this.#writer.isClosed) return;
+    const { isBlocked } = this.#writer;
     this.#close("it was closed here");
-    if (socket === undefined || this.#isBlocked) return socket?.terminate();
+    if (socket === undefined || isBlocked) return socket?.terminate();
     socket.end();
     const cancel = this.#options.world.clock.after(lingerMs, () => socket.terminate());
     void this.gone.then(cancel);
@@ -168,9 +165,9 @@ export class PeerLink {
     if (this.#socket === undefined) this.#onGone();
     this.#state = "closed";
     this.#cancelTimeout();
-    this.#queue.clear();
+    this.#writer.closed();
+    this.#output.clear();
     this.#early = [];
-    this.#output = undefined;
     this.#options.onClosed(this, reason);
   }
 
@@ -179,6 +176,7 @@ export class PeerLink {
   opened(socket: Socket<PeerLink>): void {
     if (this.#state === "closed") return void socket.terminate();
     this.#socket = socket;
+    this.#writer.open(socket);
     this.#state = "securing";
     socket.setNoDelay(true);
     this.#cancelTimeout();
@@ -211,8 +209,7 @@ export class PeerLink {
   }
 
   drained(): void {
-    this.#isBlocked = false;
-    this.#flush();
+    this.#writer.drained();
   }
 
   /** The socket is gone. */
@@ -241,8 +238,8 @@ export class PeerLink {
   // --- Frames
 
   #greet(): void {
-    this.#queue.push("hello", Uint8Array.of(protocolVersion, purposes.indexOf(this.#purpose)));
-    this.#flush();
+    this.#output.frames.push("hello", Uint8Array.of(protocolVersion, purposes.indexOf(this.#purpose)));
+    this.#writer.flush();
   }
 
   #takeFrame(kind: PeerFrameKind | undefined, payload: Uint8Array): void {
@@ -264,25 +261,32 @@ export class PeerLink {
     this.#cancelTimeout();
     this.#options.onOpen(this);
   }
+}
 
-  #flush(): void {
-    const socket = this.#socket;
-    if (socket === undefined || this.#state === "closed") return;
-    while (!this.#isBlocked) {
-      if (this.#output === undefined) {
-        if (this.#queue.bytes === 0) return;
-        this.#output = this.#queue.take(writeMaxBytes);
-        this.#outputAt = 0;
-      }
-      const rest = this.#outputAt === 0 ? this.#output : this.#output.subarray(this.#outputAt);
-      const written = socket.write(rest);
-      // The other end is gone; Bun does not always report that.
-      if (written < 0) return this.fail("the connection broke");
-      this.#hasWritten = true;
-      this.#outputAt += written;
-      if (written < rest.length) this.#isBlocked = true;
-      else this.#output = undefined;
-    }
+const nothing = new Uint8Array(0);
+
+/** Hands the waiting frames to the writer, joined into pieces. */
+class PeerOutput {
+  readonly frames = new PeerFrameQueue();
+  /** This is the rest of the piece that is being written. */
+  #piece: Uint8Array = nothing;
+
+  get bytes(): number {
+    return this.frames.bytes + this.#piece.length;
+  }
+
+  get output(): Uint8Array {
+    if (this.#piece.length === 0 && this.frames.bytes > 0) this.#piece = this.frames.take(writeMaxBytes);
+    return this.#piece;
+  }
+
+  sent(count: number): void {
+    this.#piece = count < this.#piece.length ? this.#piece.subarray(count) : nothing;
+  }
+
+  clear(): void {
+    this.frames.clear();
+    this.#piece = nothing;
   }
 }
 

@@ -3,9 +3,11 @@
  * backwards, the content comes first, and its length need not be computed beforehand. So callers write the last field
  * first, and the last element of a repeated field first.
  */
-import { FIXED64, LENGTH, VARINT } from "./wire.ts";
+import { FIXED64, LENGTH, VARINT } from "./wire-types.ts";
 
 const CAPACITY = 4096;
+/** A larger buffer is not kept for the next message. */
+const KEPT_CAPACITY_MAX = 1024 * 1024;
 /** Up to this length a loop over characters is faster than TextEncoder, which allocates an array. */
 const SHORT_TEXT = 48;
 
@@ -16,19 +18,25 @@ const textEncoder = new TextEncoder();
 
 export class WireWriter {
   #buffer: Uint8Array = new Uint8Array(CAPACITY);
-  /** Start of the written bytes, which reach to the end of the buffer. */
+  /** The written bytes reach from here to the end of the buffer. */
   #at = CAPACITY;
 
-  /** A copy of the written bytes. The writer can be used again after `clear`. */
-  take(): Uint8Array {
-    return this.#buffer.slice(this.#at);
+  /** Returns a copy of the written bytes, with `headroomBytes` zero bytes in front of them. */
+  take(headroomBytes = 0): Uint8Array {
+    if (headroomBytes === 0) return this.#buffer.slice(this.#at);
+    this.#reserve(headroomBytes);
+    const start = this.#at - headroomBytes;
+    for (let index = start; index < this.#at; index++) this.#buffer[index] = 0;
+    return this.#buffer.slice(start);
   }
 
+  /** Prepares the writer for the next message. */
   clear(): void {
+    if (this.#buffer.length > KEPT_CAPACITY_MAX) this.#buffer = new Uint8Array(CAPACITY);
     this.#at = this.#buffer.length;
   }
 
-  /** Number of bytes written so far. `endBlock` needs the value from before the field was written. */
+  /** This counts the bytes written so far. `endBlock` needs the value from before the field was written. */
   get length(): number {
     return this.#buffer.length - this.#at;
   }
@@ -38,13 +46,13 @@ export class WireWriter {
     this.lengthOf(number, this.length - start);
   }
 
-  /** Tag and length of a length-delimited field. */
+  /** Writes the tag and the length of a length-delimited field. */
   lengthOf(number: number, length: number): void {
     this.#base128(length);
     this.#tag(number, LENGTH);
   }
 
-  /** A length-delimited field whose content `write` writes. */
+  /** Writes a length-delimited field whose content `write` writes. */
   block(number: number, write: () => void): void {
     const start = this.length;
     write();
@@ -68,6 +76,21 @@ export class WireWriter {
     }
     this.#at = start;
     return true;
+  }
+
+  /** Writes a string that has one character for each byte. Throws RangeError for a character above 255. */
+  binaryString(number: number, text: string): void {
+    this.#reserve(text.length);
+    const buffer = this.#buffer;
+    const start = (this.#at -= text.length);
+    let seen = 0;
+    for (let index = 0; index < text.length; index++) {
+      const code = text.charCodeAt(index);
+      seen |= code;
+      buffer[start + index] = code;
+    }
+    if (seen > 0xff) throw new RangeError("a binary string has one character per byte");
+    this.lengthOf(number, text.length);
   }
 
   bytes(number: number, bytes: Uint8Array): void {
@@ -96,33 +119,54 @@ export class WireWriter {
     this.#tag(number, VARINT);
   }
 
+  /** Writes the low 64 bits of `value` exactly. */
+  bigVarint(number: number, value: bigint): void {
+    this.#bigBase128(value);
+    this.#tag(number, VARINT);
+  }
+
+  /** Writes a repeated integer field in the packed form. */
+  packedVarints(number: number, values: readonly number[]): void {
+    const start = this.length;
+    for (let index = values.length - 1; index >= 0; index--) this.#base128(values[index]!);
+    this.endBlock(number, start);
+  }
+
   #tag(number: number, wireType: number): void {
     this.#base128(number * 8 + wireType);
   }
 
-  /** Signed 64-bit, two's complement. */
+  /** Writes a signed 64-bit integer in two's complement. */
   #base128(value: number): void {
     this.#reserve(10);
     if (value >= 0 && value < 0x80) this.#buffer[--this.#at] = value;
-    else if (value >= 0 && value < 0x4000) {
-      this.#buffer[--this.#at] = value >>> 7;
-      this.#buffer[--this.#at] = (value & 0x7f) | 0x80;
-    } else this.#longBase128(value);
+    else if (value >= 0 && value < 2 ** 31) this.#shortBase128(value | 0);
+    else this.#bigBase128(BigInt(Math.trunc(value)));
   }
 
-  #longBase128(value: number): void {
-    const groups: number[] = [];
-    if (value >= 0) {
-      let rest = Math.trunc(value);
-      for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) groups.push((rest % 0x80) | 0x80);
-      groups.push(rest);
-    } else {
-      let rest = BigInt.asUintN(64, BigInt(Math.trunc(value)));
-      for (; rest >= 0x80n; rest >>= 7n) groups.push(Number(rest & 0x7fn) | 0x80);
-      groups.push(Number(rest));
+  #shortBase128(value: number): void {
+    const length = value < 0x4000 ? 2 : value < 0x200000 ? 3 : value < 0x10000000 ? 4 : 5;
+    let at = (this.#at -= length);
+    let rest = value;
+    for (; rest >= 0x80; rest >>>= 7) this.#buffer[at++] = (rest & 0x7f) | 0x80;
+    this.#buffer[at] = rest;
+  }
+
+  #bigBase128(value: bigint): void {
+    let low = Number(value & 0xffffffffn);
+    let high = Number((value >> 32n) & 0xffffffffn);
+    this.#reserve(10);
+    const start = this.#at - 10;
+    let length = 0;
+    while (high !== 0 || low >= 0x80) {
+      this.#buffer[start + length++] = (low & 0x7f) | 0x80;
+      low = ((low >>> 7) | (high << 25)) >>> 0;
+      high >>>= 7;
     }
-    this.#at -= groups.length;
-    for (const [index, group] of groups.entries()) this.#buffer[this.#at + index] = group;
+    this.#buffer[start + length++] = low;
+    // The length is known only now, so the bytes move up to those that were written before.
+    this.#at -= length;
+    this.#buffer.copyWithin(this.#at, start, start + length);
   }
 
   #reserve(size: number): void {

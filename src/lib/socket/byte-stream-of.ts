@@ -1,10 +1,8 @@
-/**
- * A socket as a pair of web streams with back-pressure: no reading ahead, and writes wait for the drain event.
- */
+/** Turns a socket of `node:net` into a pair of web streams. Nothing is read ahead, and writes wait for the socket. */
 import type { Duplex } from "node:stream";
-import type { ByteStream } from "../types.ts";
+import type { ByteStream } from "#lib/base/index.ts";
 
-/** Bytes that may wait in the socket's own buffer before writers are held back. */
+/** Writers are held back while the socket's own buffer holds this many bytes. */
 const writeBufferBytesMax = 1024 * 1024;
 
 export function byteStreamOf(socket: Duplex, head: Uint8Array = new Uint8Array()): ByteStream {

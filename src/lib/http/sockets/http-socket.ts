@@ -1,0 +1,39 @@
+/** Joins an HTTP connection, which has no I/O, to its socket. The socket's callbacks call the methods of this class. */
+import { SocketWriter } from "#lib/socket/io.ts";
+import type { Connection } from "../message.ts";
+
+/** The peer has this long to read what the kernel still holds. Less time would cut the response to a slow client. */
+const lingerMs = 30_000;
+
+export class HttpSocket extends SocketWriter {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection, onFlushed?: () => void) {
+    super(connection, { lingerMs, onFlushed });
+    this.#connection = connection;
+  }
+
+  /** The connection has changed outside of a callback of this socket. */
+  changed(): void {
+    this.schedule(queueMicrotask);
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.isEnding) return;
+    this.#connection.receive(bytes);
+    this.flush();
+  }
+
+  /** The peer has closed its direction. */
+  ended(): void {
+    this.#connection.ended();
+    this.flush();
+  }
+
+  /** The socket has closed or failed. Only the first call has an effect. */
+  lost(reason: Error): void {
+    if (this.isClosed) return;
+    this.closed();
+    this.#connection.closed(reason);
+  }
+}

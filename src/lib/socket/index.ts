@@ -1,0 +1,1 @@
+export { byteStreamOf } from "./byte-stream-of.ts";

@@ -1,0 +1,3 @@
+export { alpnList } from "./alpn.ts";
+export { BufferedWriter } from "./buffered-writer.ts";
+export { SocketWriter } from "./socket-writer.ts";

@@ -1,0 +1,126 @@
+import { expect, test } from "bun:test";
+import { BufferedWriter } from "./buffered-writer.ts";
+import { SocketWriter } from "./socket-writer.ts";
+
+const bytes = (text: string) => Buffer.from(text);
+
+/** The socket takes `room` more bytes, and refuses writes if `room` is negative. */
+function fakeSocket(room: number) {
+  const calls: string[] = [];
+  const terminated = Promise.withResolvers<void>();
+  const socket = {
+    room,
+    calls,
+    terminated: terminated.promise,
+    write(chunk: unknown): number {
+      if (socket.room < 0) return -1;
+      const taken = Buffer.from(chunk as Uint8Array).subarray(0, socket.room);
+      socket.room -= taken.length;
+      calls.push(`write ${taken}`);
+      return taken.length;
+    },
+    end: () => calls.push("end"),
+    pause: () => void calls.push("pause"),
+    resume: () => void calls.push("resume"),
+    terminate() {
+      calls.push("terminate");
+      terminated.resolve();
+    },
+  };
+  return socket;
+}
+
+function start(text: string, room: number, lingerMs = 60_000) {
+  const socket = fakeSocket(room);
+  const source = {
+    output: bytes(text) as Uint8Array,
+    isOver: false,
+    isPaused: false,
+    sent: (count: number): void => void (source.output = source.output.subarray(count)),
+  };
+  const writer = new SocketWriter(source, { lingerMs });
+  writer.open(socket);
+  return { socket, source, writer };
+}
+
+test("after a short write, the rest and the end wait for the drain", () => {
+  const { socket, source, writer } = start("abcde", 2);
+  source.isOver = true;
+  writer.flush();
+  socket.room = 10;
+  writer.flush();
+  expect(socket.calls).toEqual(["write ab"]);
+  writer.drained();
+  writer.flush();
+  writer.closed();
+  expect(socket.calls).toEqual(["write ab", "write cde", "end"]);
+  expect(writer.writtenBytes).toBe(5);
+});
+
+test("a paused socket reads again before it is ended, and is terminated if the peer does not close", async () => {
+  const { socket, source, writer } = start("", 0, 1);
+  source.isPaused = true;
+  writer.flush();
+  source.isOver = true;
+  writer.flush();
+  await socket.terminated;
+  expect(socket.calls).toEqual(["pause", "resume", "end", "terminate"]);
+});
+
+test("several changes cause one flush, and a closed socket is left alone", () => {
+  const { socket, source, writer } = start("a", 10);
+  const deferred: (() => void)[] = [];
+  writer.schedule((flush) => deferred.push(flush));
+  writer.schedule((flush) => deferred.push(flush));
+  expect(deferred).toHaveLength(1);
+  writer.closed();
+  source.isOver = true;
+  deferred[0]!();
+  expect(socket.calls).toEqual([]);
+});
+
+test("a socket that refuses a write is terminated", () => {
+  const socket = fakeSocket(-1);
+  new BufferedWriter(socket).write(bytes("a"));
+  expect(socket.calls).toEqual(["terminate"]);
+});
+
+test("a buffered writer copies what has to wait, and says when it is full and drained", async () => {
+  const socket = fakeSocket(1);
+  const { calls } = socket;
+  const writer = new BufferedWriter(socket, {
+    onFull: () => calls.push("full"),
+    onDrained: () => calls.push("drained"),
+  });
+  const reused = bytes("ab");
+  writer.write(reused);
+  writer.write(reused.fill("c"));
+  reused.fill("x");
+  expect(writer.queuedBytes).toBe(3);
+  const drained = writer.whenDrained();
+  socket.room = 10;
+  writer.drained();
+  await drained;
+  expect(calls).toEqual(["write a", "full", "write b", "write cc", "drained"]);
+});
+
+test("a buffered writer ends after its queue, and takes nothing after `end`", () => {
+  const socket = fakeSocket(1);
+  const writer = new BufferedWriter(socket);
+  writer.write(bytes("ab"));
+  writer.end();
+  writer.write(bytes("late"));
+  socket.room = 10;
+  writer.drained();
+  expect(socket.calls).toEqual(["write a", "write b", "end"]);
+});
+
+test("closing drops the queue and wakes the owner", async () => {
+  const writer = new BufferedWriter(fakeSocket(0));
+  writer.write(bytes("ab"));
+  const drained = writer.whenDrained();
+  expect(drained).toBeDefined();
+  writer.closed();
+  await drained;
+  expect(writer.queuedBytes).toBe(0);
+});

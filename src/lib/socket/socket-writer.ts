@@ -1,0 +1,130 @@
+/**
+ * Writes to a Bun socket. Bun buffers nothing: `write` returns how many bytes the kernel has taken, and the `drain`
+ * callback says when it takes more. Until then, the remaining bytes stay in their source.
+ *
+ *     waiting ──open──► writable ──the source is over and empty──► ending ──closed──► closed
+ *                        │   ▲                                                  (also from each other state)
+ *          a short write ▼   │ drained
+ *                       blocked
+ */
+import type { Socket } from "bun";
+
+export type WritableSocket = Pick<Socket<unknown>, "write" | "end" | "terminate" | "pause" | "resume">;
+
+/** A source holds the bytes for a socket. It is usually one end of a protocol, written without I/O. */
+export interface OutputSource {
+  /** The next bytes to write. The array is empty if there are none. */
+  readonly output: Uint8Array;
+  /** The socket has taken the first `count` bytes of `output`. */
+  sent(count: number): void;
+  /** The writer ends the socket when this is true and all output is written. */
+  readonly isOver?: boolean;
+  /** The writer keeps the socket from reading while this is true. */
+  readonly isPaused?: boolean;
+}
+
+export interface SocketWriterOptions {
+  /** The peer has this long to close after the writer has ended the socket. By default, there is no limit. */
+  readonly lingerMs?: number;
+  /** The writer calls this whenever the socket has got all the bytes that it takes for now. */
+  readonly onFlushed?: (() => void) | undefined;
+}
+
+export class SocketWriter {
+  /** This counts the bytes that the socket has taken. */
+  writtenBytes = 0;
+  readonly #source: OutputSource;
+  readonly #lingerMs: number | undefined;
+  readonly #onFlushed: (() => void) | undefined;
+  #socket: WritableSocket | undefined;
+  #state: "waiting" | "writable" | "blocked" | "ending" | "closed" = "waiting";
+  #isScheduled = false;
+  #isPaused = false;
+  #lingerTimer: Timer | undefined;
+
+  constructor(source: OutputSource, { lingerMs, onFlushed }: SocketWriterOptions = {}) {
+    this.#source = source;
+    this.#lingerMs = lingerMs;
+    this.#onFlushed = onFlushed;
+  }
+
+  /** The kernel has not taken all of the last write. */
+  get isBlocked(): boolean {
+    return this.#state === "blocked";
+  }
+
+  /** The writer has ended the socket, and waits for the peer to close. */
+  get isEnding(): boolean {
+    return this.#state === "ending";
+  }
+
+  get isClosed(): boolean {
+    return this.#state === "closed";
+  }
+
+  /** Sets the socket. The first write happens in the next `flush`. */
+  open(socket: WritableSocket): void {
+    if (this.#state !== "waiting") return;
+    this.#socket = socket;
+    this.#state = "writable";
+  }
+
+  /** Flushes once after `defer`, which is `queueMicrotask` or `setImmediate`, so that several outputs need one write. */
+  schedule(defer: (flush: () => void) => unknown): void {
+    if (this.#isScheduled || this.isClosed) return;
+    this.#isScheduled = true;
+    defer(() => {
+      this.#isScheduled = false;
+      this.flush();
+    });
+  }
+
+  /** Writes as much as the socket takes. Then it ends, pauses or resumes the socket as the source says. */
+  flush(): void {
+    const socket = this.#socket;
+    if (socket === undefined) return;
+    const source = this.#source;
+    while (this.#state === "writable") {
+      const { output } = source;
+      if (output.length === 0) break;
+      const written = socket.write(output);
+      // The connection is closed, which Bun does not always report by an event.
+      if (written < 0) return socket.terminate();
+      if (written < output.length && this.#state === "writable") this.#state = "blocked";
+      this.writtenBytes += written;
+      source.sent(written);
+    }
+    if (this.isClosed) return;
+    this.#onFlushed?.();
+    if (this.#state === "writable" && source.isOver) this.#end(socket);
+    else if (this.#state === "writable" || this.#state === "blocked") this.#setPaused(socket, source.isPaused ?? false);
+  }
+
+  /** The socket's `drain` callback calls this. */
+  drained(): void {
+    if (this.#state === "blocked") this.#state = "writable";
+    this.flush();
+  }
+
+  /** The socket's `close` callback calls this. */
+  closed(): void {
+    this.#state = "closed";
+    this.#socket = undefined;
+    clearTimeout(this.#lingerTimer);
+  }
+
+  #setPaused(socket: WritableSocket, isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) socket.pause();
+    else socket.resume();
+  }
+
+  #end(socket: WritableSocket): void {
+    this.#state = "ending";
+    if (this.#lingerMs !== undefined) this.#lingerTimer = setTimeout(() => socket.terminate(), this.#lingerMs);
+    // With unread input, the kernel would reset the connection before the peer has read all output.
+    this.#setPaused(socket, false);
+    socket.end();
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * One end of a WebSocket (RFC 6455) on a byte stream, after the handshake. The next message is read only when the
+ * iterator asks for it, and `send` waits until the byte stream has taken the message.
+ */
+import { type ByteStream, concatBytes, createByteReader } from "#lib/base/index.ts";
+import { closeCodes, controlBytesMax, encodeFrame, opcodes, readFrame, violation, WebSocketError } from "./frames.ts";
+
+export interface WebSocketConnection {
+  /**
+   * Yields the data messages until the peer closes or vanishes. It can be iterated only once. A peer that violates the
+   * protocol gets a close frame. Then the iterator of a server ends, and that of a client throws WebSocketError.
+   */
+  messages(): AsyncIterable<Uint8Array>;
+  /** Sends one binary message. Resolves when the stream has taken it. */
+  send(message: Uint8Array): Promise<void>;
+  /** Sends one text message, which is given in UTF-8. */
+  sendText(message: Uint8Array): Promise<void>;
+  /** Sends a close frame and ends the stream. Further calls do nothing. */
+  close(code?: number, reason?: string): Promise<void>;
+}
+
+export type WebSocketRole =
+  | { readonly type: "server" }
+  /** `newMask` returns four unpredictable bytes (RFC 6455 §5.3). */
+  | { readonly type: "client"; readonly newMask: () => Uint8Array };
+
+const messageBytesMaxOf = { server: 32 * 1024 * 1024, client: 16 * 1024 * 1024 } as const;
+
+/**
+ * Each fragment costs memory, even an empty one, so a limit on bytes is not enough (RFC 6455 §10.4). Go's clients send
+ * fragments of 4 KiB, and the largest message has 8,192 of those.
+ */
+export const fragmentsMax = 16_384;
+
+export function createWebSocket(stream: ByteStream, role: WebSocketRole = { type: "server" }): WebSocketConnection {
+  const reader = createByteReader(stream.readable);
+  const writer = stream.writable.getWriter();
+  const messageBytesMax = messageBytesMaxOf[role.type];
+  let isClosed = false;
+
+  async function write(opcode: number, payload: Uint8Array): Promise<void> {
+    if (!isClosed)
+      await writer.write(encodeFrame(opcode, payload, role.type === "client" ? role.newMask() : undefined));
+  }
+
+  async function close(code: number = closeCodes.normal, reason = ""): Promise<void> {
+    if (isClosed) return;
+    const text = new TextEncoder().encode(reason).subarray(0, controlBytesMax - 2);
+    const payload = new Uint8Array(2 + text.length);
+    new DataView(payload.buffer).setUint16(0, code);
+    payload.set(text, 2);
+    try {
+      await write(opcodes.close, payload);
+      isClosed = true;
+      await writer.close();
+    } catch {
+      // The peer is gone already.
+      isClosed = true;
+    }
+  }
+
+  /** Answers pings on the way. Resolves with undefined when the peer has closed. */
+  async function readMessage(): Promise<Uint8Array | undefined> {
+    const fragments: Uint8Array[] = [];
+    let size = 0;
+    for (;;) {
+      const frame = await readFrame(reader, { isMasked: role.type === "server", dataBytesMax: messageBytesMax - size });
+      if (frame === undefined || frame.opcode === opcodes.close) return undefined;
+      // A peer that takes no pong any more can still have sent messages before it went away.
+      if (frame.opcode === opcodes.ping) await write(opcodes.pong, frame.payload).catch(() => undefined);
+      if (frame.opcode === opcodes.ping || frame.opcode === opcodes.pong) continue;
+      const isContinuation = frame.opcode === opcodes.continuation;
+      if (isContinuation && fragments.length === 0) throw violation("a continuation frame has no message");
+      if (!isContinuation && fragments.length > 0) throw violation("a message begins within another one");
+      if (fragments.length === fragmentsMax) throw new WebSocketError(closeCodes.messageTooBig, "too many fragments");
+      fragments.push(frame.payload);
+      size += frame.payload.length;
+      if (frame.isFinal) return fragments.length === 1 ? frame.payload : concatBytes(fragments);
+    }
+  }
+
+  async function* messages(): AsyncGenerator<Uint8Array> {
+    try {
+      for (let message = await readMessage(); message !== undefined; message = await readMessage()) yield message;
+    } catch (error) {
+      if (error instanceof WebSocketError) await close(error.code, error.message);
+      if (role.type === "client") throw error;
+    } finally {
+      await reader.cancel();
+    }
+  }
+
+  return {
+    messages,
+    close,
+    send: (message) => write(opcodes.binary, message),
+    sendText: (message) => write(opcodes.text, message),
+  };
+}
+
+const acceptGuid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+
+/** Returns the `Sec-WebSocket-Accept` that answers a `Sec-WebSocket-Key` (RFC 6455 §4.2.2). */
+export async function acceptKeyOf(key: string): Promise<string> {
+  const digest = await crypto.subtle.digest("SHA-1", new TextEncoder().encode(key + acceptGuid));
+  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+}

@@ -1,0 +1,93 @@
+/** The frames of a WebSocket (RFC 6455 §5.2) as bytes. */
+import type { ByteReader } from "#lib/base/index.ts";
+
+export const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
+
+/** RFC 6455 §7.4.1 defines these codes. */
+export const closeCodes = { normal: 1000, protocolError: 1002, messageTooBig: 1009 } as const;
+
+/** RFC 6455 §5.5 limits the payload of close, ping and pong frames. */
+export const controlBytesMax = 125;
+
+export interface Frame {
+  readonly isFinal: boolean;
+  readonly opcode: number;
+  readonly payload: Uint8Array;
+}
+
+/** The peer violates the protocol or exceeds a limit. It gets `code` in a close frame. */
+export class WebSocketError extends Error {
+  override readonly name = "WebSocketError";
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export interface FrameRules {
+  /** Clients mask their frames, and servers do not (RFC 6455 §5.1). */
+  readonly isMasked: boolean;
+  /** A longer data frame is refused before its payload is read. */
+  readonly dataBytesMax: number;
+}
+
+const knownOpcodes: readonly number[] = Object.values(opcodes);
+
+/** Resolves with undefined at the end of the stream, also within a frame. Rejects with WebSocketError. */
+export async function readFrame(reader: ByteReader, rules: FrameRules): Promise<Frame | undefined> {
+  const head = await reader.read(2);
+  if (!head) return undefined;
+  const isFinal = (head[0]! & 0x80) !== 0;
+  const opcode = head[0]! & 0x0f;
+  const isMasked = (head[1]! & 0x80) !== 0;
+  if ((head[0]! & 0x70) !== 0) throw violation("reserved bits are set");
+  if (!knownOpcodes.includes(opcode)) throw violation("the opcode is reserved");
+  if (isMasked !== rules.isMasked) {
+    throw violation(isMasked ? "frames from servers must not be masked" : "frames from clients must be masked");
+  }
+  let length = head[1]! & 0x7f;
+  const isControl = opcode >= opcodes.close;
+  if (isControl && (!isFinal || length > controlBytesMax)) throw violation("a control frame is fragmented or too long");
+  if (length >= 126) {
+    const extended = await reader.read(length === 126 ? 2 : 8);
+    if (!extended) return undefined;
+    const view = new DataView(extended.buffer, extended.byteOffset);
+    length = length === 126 ? view.getUint16(0) : Number(view.getBigUint64(0));
+  }
+  if (!isControl && length > rules.dataBytesMax)
+    throw new WebSocketError(closeCodes.messageTooBig, "message too large");
+  const body = await reader.read(isMasked ? 4 + length : length);
+  if (!body) return undefined;
+  // The payload is a copy in both cases, so that a small fragment does not keep a large chunk of the stream alive.
+  return {
+    isFinal,
+    opcode,
+    payload: isMasked ? applyMask(body.subarray(0, 4), body.subarray(4)) : new Uint8Array(body),
+  };
+}
+
+/** Returns a final frame. A client passes four random bytes as `mask`. */
+export function encodeFrame(opcode: number, payload: Uint8Array, mask?: Uint8Array): Uint8Array {
+  const { length } = payload;
+  const extended = length < 126 ? 0 : length < 65_536 ? 2 : 8;
+  const frame = new Uint8Array(2 + extended + (mask ? 4 : 0) + length);
+  const view = new DataView(frame.buffer);
+  frame[0] = 0x80 | opcode;
+  frame[1] = (mask ? 0x80 : 0) | (extended === 0 ? length : extended === 2 ? 126 : 127);
+  if (extended === 2) view.setUint16(2, length);
+  if (extended === 8) view.setBigUint64(2, BigInt(length));
+  if (mask) frame.set(mask, 2 + extended);
+  frame.set(mask ? applyMask(mask, payload) : payload, 2 + extended + (mask ? 4 : 0));
+  return frame;
+}
+
+export const violation = (message: string): WebSocketError => new WebSocketError(closeCodes.protocolError, message);
+
+/** XOR is its own inverse, so this function masks and unmasks. */
+function applyMask(mask: Uint8Array, payload: Uint8Array): Uint8Array {
+  const result = new Uint8Array(payload.length);
+  for (let index = 0; index < payload.length; index++) result[index] = payload[index]! ^ mask[index & 3]!;
+  return result;
+}

@@ -1,0 +1,2 @@
+export { acceptKeyOf, createWebSocket, type WebSocketConnection } from "./connection.ts";
+export { encodeFrame } from "./frames.ts";
