@@ -10,7 +10,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { quantile } from "#lab/bench/figures.ts";
 import { flags, frameTypes, preface, settingIds } from "#lib/http/http2/frames.ts";
 import { type Header, HpackEncoder } from "#lib/http/http2/hpack.ts";
-import { listenHttp } from "#lib/http/index.ts";
+import { listenHttp } from "#lib/http/io.ts";
 import { cpuSeconds, enterOwnNetwork } from "./support/agent.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";

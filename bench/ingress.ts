@@ -8,7 +8,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listenHttp } from "#lib/http/index.ts";
+import { listenHttp } from "#lib/http/io.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { flag, isJson, numberFlag } from "./support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";

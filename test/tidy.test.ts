@@ -167,6 +167,7 @@ const filesWithIo: readonly string[] = [
   "node/announcer/neighbour-device.ts",
   "node/dns/{dns,tcp-listener,udp-listener,upstream}.ts",
   "node/images/io.ts",
+  "node/ingress/listener.ts",
   "node/kubelet/linux/**",
   "node/kubelet/server/{https-server,peer,pods-socket}.ts",
   "node/kubelet/shutdown/logind.ts",

@@ -3,7 +3,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ClientPool } from "#lib/http/index.ts";
+import { ConnectionPool } from "#lib/http/io.ts";
 import { IngressProxy } from "#node/ingress/index.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { service, slice } from "#test/netns/objects.ts";
@@ -28,7 +28,7 @@ export async function startProxy(options: {
     const spec = { ingressClassName: className, rules: [{ host: `${name}.test`, http }] };
     ingresses.put({ metadata: { namespace: "default", name }, spec });
   }
-  const upstream = new ClientPool();
+  const upstream = new ConnectionPool();
   const world = createSystemWorld({ level: "error" });
   const informers = { ingresses, classes, services, endpointSlices };
   const proxy = new IngressProxy({

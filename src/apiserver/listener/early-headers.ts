@@ -1,12 +1,12 @@
 /**
  * Bun's HTTP/2 server holds back the headers of a response until the first byte of its body. A watch may be silent for
- * minutes, and clients wait for the headers. So its body begins at once, with a byte that changes nothing: JSON allows a
- * space before a value, and the length of a protobuf frame begins with a zero for every object that the store accepts.
- * With HTTP/1.1, the headers are sent without a body.
+ * minutes, and clients wait for the headers. So its body begins at once, with a byte that changes nothing: JSON allows
+ * a space before a value, and the length of a protobuf frame begins with a zero for every object that the store
+ * accepts. With HTTP/1.1, the headers are sent without a body.
  */
 interface EarlyByte {
   readonly byte: number;
-  /** Whether the stream begins with this byte itself. */
+  /** If this is true, the stream begins with this byte itself. */
   readonly isPartOfStream: boolean;
 }
 
@@ -18,7 +18,7 @@ function earlyByteOf(headers: Headers): EarlyByte | undefined {
   return type.startsWith("application/json") ? { byte: 0x20, isPartOfStream: false } : undefined;
 }
 
-/** For responses over HTTP/2. */
+/** Only responses over HTTP/2 need this. */
 export function sendHeadersEarly(response: Response): Response {
   const early = earlyByteOf(response.headers);
   if (early === undefined || response.body === null) return response;

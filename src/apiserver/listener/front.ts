@@ -1,5 +1,5 @@
 /**
- * The TLS front. Bun's HTTP server does not expose client certificates. So the front terminates TLS itself, reads the
+ * Bun's HTTP server does not expose client certificates. So this TLS front terminates TLS itself, reads the
  * user from the certificate, and pipes the plain bytes (HTTP/1.1 or h2) to an inner HTTP server on loopback:
  *
  *     handshake ─► head ─┬─ Upgrade: … ─► tunnel (served here, bytes relayed to the kubelet)
@@ -30,14 +30,14 @@ export interface FrontOptions {
   readonly connections: Connections<FrontSocket>;
 }
 
-/** The users of inner connections, by the `address:port` of their source. */
+/** The map has the user of each inner connection, by the `address:port` of its source. */
 export type Identities = Map<string, Identity>;
 
 export interface Identity {
-  /** Undefined without a client certificate; `rejected` for a certificate of another authority. */
+  /** The user is undefined without a client certificate, and `rejected` with a certificate of another authority. */
   readonly user: CertificateUser | "rejected" | undefined;
   readonly isHttp2: boolean;
-  /** Of the client. */
+  /** This is the address of the client. */
   readonly address: string;
   readonly socket: FrontSocket;
   /** Gives the connection back to the front, which serves this request. */
@@ -45,7 +45,7 @@ export interface Identity {
 }
 
 const keepAliveMs = 30_000;
-/** After the client has closed its direction: how long to wait for the start of a response, and for its next bytes. */
+/** After the client has closed its direction, the front waits this long for a response, and for its next bytes. */
 const responseStartMs = 30_000;
 const responsePauseMs = 500;
 
@@ -60,10 +60,10 @@ type State =
 interface ClientData {
   state: State;
   user: Identity["user"];
-  /** Bytes received before the inner connection or tunnel exists. */
+  /** These bytes arrived before the inner connection or tunnel exists. */
   early: Uint8Array[];
   output: BufferedWriter;
-  /** Aborted when the connection is closed. */
+  /** The signal is aborted when the connection is closed. */
   readonly gone: AbortController;
   /** The client has closed its direction. */
   hasEnded: boolean;
@@ -170,7 +170,7 @@ function userOf(socket: FrontSocket): Identity["user"] {
 
 interface PeerCertificate {
   readonly subject?: Record<string, unknown>;
-  /** DER. */
+  /** The certificate is in DER. */
   readonly raw: Uint8Array;
 }
 
@@ -222,7 +222,7 @@ async function pipe(options: FrontOptions, socket: FrontSocket): Promise<void> {
           upstream.data = { key, output };
           if (data.state.type === "closed") return upstream.terminate();
           upstream.setNoDelay(true);
-          // Must happen before the first byte, since the inner server looks up the user with each request.
+          // The entry must exist before the first byte, since the inner server looks up the user with each request.
           identities.set(key, {
             user: data.user,
             isHttp2: socket.alpnProtocol === "h2",

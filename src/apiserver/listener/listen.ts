@@ -11,23 +11,23 @@ import { openFront, type FrontSocket, type Identities } from "./front.ts";
 
 export interface ListenOptions {
   readonly hostname: string;
-  /** 0 for any free port. */
+  /** With 0, the kernel chooses a free port. */
   readonly port: number;
-  /** PEM. `clientCa` is the authority of client certificates. */
+  /** The values are in PEM. `clientCa` is the authority of client certificates. */
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string };
   readonly log: Logger;
-  /** See Connections. */
+  /** `Connections` describes this timeout. */
   readonly firstRequestMs?: number;
 }
 
 export interface Listener {
   readonly hostname: string;
   readonly port: number;
-  /** The port of the inner server on 127.0.0.1. It serves only the front. */
+  /** The inner server listens on this port of 127.0.0.1. It serves only the front. */
   readonly innerPort: number;
   /** New connections use these certificates; existing ones are not affected. */
   reload(tls: ListenOptions["tls"]): void;
-  /** Closes the port and all connections. Idempotent. */
+  /** Closes the port and all connections. Further calls do nothing. */
   close(): Promise<void>;
 }
 
@@ -40,7 +40,7 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
     close: (socket) => socket.terminate(),
     firstRequestMs: options.firstRequestMs,
     openFilesMax: openFilesMax(),
-    // One of the front, and both ends of the one to the inner server.
+    // A client needs one socket of the front, and both ends of the connection to the inner server.
     filesPerConnection: 3,
   });
   const inner = openInner(server, identities, connections);
@@ -49,7 +49,7 @@ export async function listen(server: ApiServer, options: ListenOptions): Promise
     openFront({ ...shared, address, tls, log: options.log });
   let front = open(options, options.tls);
   const { hostname, port } = front;
-  /** Fronts from before a reload: they accept no connections, but still have some. */
+  /** These fronts are from before a reload. They accept no connections, but still have some. */
   const before: (typeof front)[] = [];
   return {
     hostname,
@@ -77,7 +77,7 @@ function openInner(
     http2: true,
     // The front has its own timeouts, and a quiet watch must stay open.
     idleTimeout: 0,
-    // Larger than `bodyBytesMax`, so that clients get the API server's Status and not Bun's response.
+    // The limit is larger than `bodyBytesMax`, so that clients get the API server's Status and not Bun's response.
     maxRequestBodySize: 64 * 1024 * 1024,
     development: false,
     async fetch(request, http) {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { listenHttp, loadTlsContext } from "#lib/http/index.ts";
+import { listenHttp, loadTlsContext } from "#lib/http/io.ts";
 import { createChallengeCertificate } from "#lib/pki/index.ts";
 import { isAnswered } from "./challenge-check.ts";
 

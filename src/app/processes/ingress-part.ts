@@ -3,7 +3,7 @@ import { createInformerSet, GatewayInformers, resourceReferences } from "#api/cl
 import { serviceTraffic } from "#api/index.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ClientPool, createClientLimits, type HttpServer, listenHttp, loadTlsContext } from "#lib/http/index.ts";
+import { ConnectionPool, createClientLimits, type HttpServer, loadTlsContext } from "#lib/http/io.ts";
 import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 import {
@@ -14,6 +14,7 @@ import {
   IngressProxy,
   MeasuredServices,
 } from "#node/ingress/index.ts";
+import { acceptConnections } from "#node/ingress/io.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { bindAddress } from "../config/addresses.ts";
 import { portUser } from "../config/cluster-ports.ts";
@@ -67,17 +68,17 @@ async function start({ config, proxy, node }: IngressSetup, parts: RunningParts)
       return loadTlsContext({ cert: certificate, key });
     },
   });
-  const upstream = new ClientPool();
+  const upstream = new ConnectionPool();
   const limits = createClientLimits();
   const accessLog = openAccessLog(world, config);
   const tls = { ...(await ownCertificate(world.clock.now())), findChallenge };
   const open = (localPort: number, { port, isSecure }: GatewayPort): HttpServer =>
-    listenHttp({
+    acceptConnections(ingress, {
       hostname: bindAddress(config),
-      port: localPort,
+      localPort,
+      port,
       limits,
-      ...(isSecure ? { tls: { ...tls, find: (name: string) => certificates.find(name, localPort) } } : {}),
-      onRequest: (peer) => ingress.onRequest({ ...peer, port, localPort }),
+      tls: isSecure ? { ...tls, find: (name) => certificates.find(name, localPort) } : undefined,
     });
   const ports = new OpenPorts(world, { open, close: (server) => server.close(closeMsMax) });
   const ingress = new IngressProxy({

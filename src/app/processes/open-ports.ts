@@ -1,6 +1,6 @@
 /** The ports of Gateways: opened and closed as the routes say. */
 import type { Cancel, World } from "#lib/base/index.ts";
-import type { HttpServer } from "#lib/http/index.ts";
+import type { HttpServer } from "#lib/http/io.ts";
 import type { GatewayPort } from "#node/ingress/index.ts";
 
 /** While another program has a port. */

@@ -1,5 +1,5 @@
 /**
- * The client's end of one gRPC connection, without I/O: the owner moves the bytes between it and the socket. When a
+ * The client's end of a gRPC connection has no I/O: the owner moves the bytes between it and the socket. When a
  * call fails, `RpcError.isUnsent` says whether the server cannot have seen it.
  */
 import { errorCodes, type Header, Http2Connection, type Http2Limits } from "#lib/http/index.ts";
@@ -20,18 +20,18 @@ export interface ClientConnectionOptions {
   readonly http2?: Partial<Http2Limits>;
 }
 
-/** A method: its path and its message types. Use one object for all calls; its headers are encoded once. */
+/** A method has a path and two message types. All calls should use one object, because its headers are encoded once. */
 export interface ClientMethod<Request, Response> {
   readonly path: string;
   readonly request: MessageType<Request>;
   readonly response: MessageType<Response>;
-  /** More headers, the same for each call. */
+  /** Each call also sends these headers. */
   readonly metadata?: readonly Header[];
 }
 
 export interface CallEvents<Response> {
   onMessage(message: Response): void;
-  /** The last event; undefined: success. Not called after `cancel`. */
+  /** This is the last event, unless the call was cancelled. The error is undefined on success. */
   onEnd(error: RpcError | undefined): void;
 }
 
@@ -39,7 +39,7 @@ export interface ClientCall<Request> {
   send(message: Init<Request>): void;
   /** Ends the messages of the client. */
   end(): void;
-  /** Cancels the call. No event follows. Idempotent. */
+  /** Cancels the call. No event follows. Further calls do nothing. */
   cancel(): void;
 }
 
@@ -49,11 +49,11 @@ interface Call {
   stream: number | undefined;
   readonly method: ClientMethod<unknown, unknown>;
   readonly events: CallEvents<unknown>;
-  /** For messages that arrive in several pieces. */
+  /** The buffer joins messages that arrive in several pieces. */
   buffer: MessageBuffer | undefined;
   hasHeaders: boolean;
   isOver: boolean;
-  /** Messages to send when the stream is open. */
+  /** These messages are sent when the stream is open. */
   unsent: Uint8Array[];
   hasEnded: boolean;
 }
@@ -62,7 +62,7 @@ export class ClientConnection {
   readonly #options: ClientConnectionOptions;
   readonly #http2: Http2Connection;
   readonly #calls = new Map<number, Call>();
-  /** Calls beyond the number of streams that the server allows. */
+  /** These calls wait because the server allows no more streams. */
   readonly #queue = new Set<Call>();
   readonly #headers = new Map<ClientMethod<unknown, unknown>, readonly Header[]>();
   #failure: RpcError | undefined;
@@ -109,7 +109,7 @@ export class ClientConnection {
     this.#options.onOutput();
   }
 
-  /** Fails every call. Calls that were not sent yet fail with `isUnsent`. Idempotent. */
+  /** Fails every call. Calls that were not sent yet fail with `isUnsent`. Further calls do nothing. */
   fail(cause: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = new RpcError("Unavailable", `the connection to the server failed: ${cause.message}`, { cause });
@@ -143,7 +143,7 @@ export class ClientConnection {
     return call;
   }
 
-  /** One request, one response. The returned function cancels the call. */
+  /** Sends one request and expects one response. The returned function cancels the call. */
   unary<Request, Response>(
     method: ClientMethod<Request, Response>,
     request: Init<Request>,

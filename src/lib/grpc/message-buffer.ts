@@ -14,7 +14,7 @@ export class MessageBuffer {
     this.#sizeMax = sizeMax;
   }
 
-  /** Size of the incomplete message so far. */
+  /** This many bytes of the incomplete message have arrived. */
   get length(): number {
     return this.#length;
   }
@@ -53,7 +53,7 @@ export class MessageBuffer {
     this.#length = chunk.length - at;
   }
 
-  /** Size of the incomplete message with its head; the size of the head while that is incomplete. */
+  /** Returns the size of the incomplete message with its head, or the size of the head while that is incomplete. */
   #needed(): number {
     if (this.#length < messageHeadBytes) return messageHeadBytes;
     if (this.#parts[0]!.length < messageHeadBytes) this.#parts = [concatBytes(this.#parts)];
@@ -70,7 +70,7 @@ export class MessageBuffer {
   }
 }
 
-/** Whether the bytes are exactly one uncompressed message, as most are. */
+/** Checks whether the bytes are exactly one uncompressed message, as most are. */
 export function isOneMessage(bytes: Uint8Array): boolean {
   return bytes.length >= messageHeadBytes && bytes[0] === 0 && uint32At(bytes, 1) === bytes.length - messageHeadBytes;
 }

@@ -1,4 +1,4 @@
-/** Methods of a gRPC server, with message types and handlers. */
+/** A method of a gRPC server has two message types and a handler. */
 import type { Init, MessageType } from "./proto.ts";
 import type { RpcError } from "./status.ts";
 
@@ -25,20 +25,20 @@ export interface ServerCall<Response> {
   send(message: Init<Response>): void;
   /** Sends one message that is encoded in two parts. `shared` can be part of many messages and must not change. */
   sendEncoded(own: Uint8Array, shared: Uint8Array): void;
-  /** Ends the call after the sent messages. Idempotent. */
+  /** Ends the call after the sent messages. Further calls do nothing. */
   end(error?: RpcError): void;
-  /** Bytes that the client has not accepted yet. */
+  /** The client has not yet accepted this many bytes. */
   readonly queuedBytes: number;
 }
 
 export interface StreamHandler<Request> {
   /** While the promise is pending, no further message is passed, and flow control slows the client down. */
   onMessage(message: Request): void | Promise<void>;
-  /** The client will send no more. Not called when the call has ended. */
+  /** The client will send no more. This event does not occur after the call has ended. */
   onEnd(): void;
   /** `queuedBytes` is zero again. */
   onDrained(): void;
-  /** The call has ended. Called once, last. */
+  /** The call has ended. This event occurs once, and is the last one. */
   onClosed(): void;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The server's end of one gRPC connection, without I/O. The owner passes received bytes to `receive` and writes
+ * The server's end of a gRPC connection has no I/O. The owner passes received bytes to `receive` and writes
  * `output` to the socket when `onOutput` is called.
  */
 import type { Logger } from "#lib/base/index.ts";
@@ -19,7 +19,7 @@ export interface ServerConnectionOptions {
 }
 
 const messageBytesMaxDefault = 8 * 1024 * 1024;
-/** Limit for incomplete messages, of all calls of a connection together. */
+/** The incomplete messages of all calls of a connection may have this many bytes together. */
 const partialBytesMax = 64 * 1024 * 1024;
 
 const answerHeaders: readonly Header[] = [
@@ -33,20 +33,20 @@ const methodNotAllowed: readonly Header[] = [[":status", "405"]];
 interface Call {
   readonly stream: number;
   readonly method: Method;
-  /** Of messages that come in pieces. */
+  /** The buffer joins messages that arrive in several pieces. */
   buffer: MessageBuffer | undefined;
-  /** The part of `#partialBytes` that belongs to this call. */
+  /** This part of `#partialBytes` belongs to this call. */
   partialBytes: number;
-  /** The message of a unary call. */
+  /** A unary call keeps its message here. */
   request: unknown;
   hasRequest: boolean;
   handler: StreamHandler<unknown> | undefined;
   hasAnswered: boolean;
   isOver: boolean;
-  /** Streams only: messages that wait while the handler processes an earlier one. */
+  /** In a stream, these messages wait while the handler processes an earlier one. */
   readonly waiting: unknown[];
   isBusy: boolean;
-  /** Bytes to consume when the handler is done; until then they slow the client down. */
+  /** These bytes are consumed when the handler is done. Until then they slow the client down. */
   owedBytes: number;
   hasClientEnded: boolean;
 }
@@ -55,7 +55,7 @@ export class ServerConnection {
   readonly #options: ServerConnectionOptions;
   readonly #http2: Http2Connection;
   readonly #calls = new Map<number, Call>();
-  /** Unary handlers that run, also those whose client has cancelled the call. */
+  /** This counts the unary handlers that run, also those whose client has cancelled the call. */
   #running = 0;
   readonly #runningMax: number;
   #partialBytes = 0;
@@ -122,7 +122,7 @@ export class ServerConnection {
 
   #onHeaders(stream: number, headers: readonly Header[], isEnd: boolean): void {
     if (this.#calls.has(stream)) {
-      // Trailers. gRPC defines none for clients.
+      // These headers are trailers, and gRPC defines none for clients.
       if (isEnd) this.#onClientEnd(this.#calls.get(stream)!);
       return;
     }
@@ -348,7 +348,7 @@ function noSuchMethod(path: string): RpcError {
   return new RpcError("Unimplemented", `unknown method ${method} for service ${service}`);
 }
 
-/** Trailers; with the headers when none were sent before. */
+/** Returns the trailers, together with the headers if none were sent before. */
 function errorTrailers(error: RpcError | undefined, hasAnswered: boolean): readonly Header[] {
   return [
     ...(hasAnswered ? [] : answerHeaders),

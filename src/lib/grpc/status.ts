@@ -1,4 +1,4 @@
-/** Status codes of gRPC, and the error that has one. */
+/** A gRPC call ends with one of these status codes. RpcError carries it. */
 
 export const codes = {
   OK: 0,
@@ -43,7 +43,7 @@ export function codeOf(number: number): Code {
 
 const encoder = new TextEncoder();
 
-/** `grpc-message` on the wire: bytes outside printable ASCII, and `%`, are percent-encoded. */
+/** In `grpc-message`, bytes outside printable ASCII, and `%`, are percent-encoded. */
 export function encodeMessage(text: string): string {
   let encoded = "";
   for (const byte of encoder.encode(text)) {

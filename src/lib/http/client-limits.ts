@@ -1,11 +1,11 @@
 /**
- * What all clients of a process may hold together: connections, and bytes that they have not read. When there is too much of
- * either, the address that holds the most loses connections, so that one client cannot keep others out. Pure.
+ * All clients of a process share two limits: on connections, and on bytes that they have not read. When there is too
+ * much of either, the address that holds the most loses connections, so that one client cannot keep others out.
  */
 import { largestClient, networkOfClient } from "#lib/base/index.ts";
 
 export interface LimitedConnection {
-  /** Of the client. */
+  /** This is the address of the client. */
   readonly address: string;
   /** Ends the connection at once. */
   terminate(): void;
@@ -18,7 +18,7 @@ export interface ClientLimitsOptions {
 
 interface Holder {
   readonly network: string;
-  /** With their unsent bytes, the oldest first. */
+  /** The map has the unsent bytes of each connection. The oldest connection comes first. */
   readonly connections: Map<LimitedConnection, number>;
   unsentBytes: number;
 }
@@ -39,7 +39,7 @@ export class ClientLimits {
     this.#unsentBytesMax = unsentBytesMax;
   }
 
-  /** `terminated`: connections that were ended because of a limit. */
+  /** `terminated` counts the connections that were ended because of a limit. */
   get usage(): Readonly<Record<"connections" | "unsentBytes" | "terminated", number>> {
     return { connections: this.#connections, unsentBytes: this.#unsentBytes, terminated: this.#terminated };
   }
@@ -67,7 +67,7 @@ export class ClientLimits {
     if (holder.connections.size === 0) this.#holders.delete(connection.address);
   }
 
-  /** So many bytes wait until the client reads them. */
+  /** Records how many bytes wait until the client reads them. */
   setUnsent(connection: LimitedConnection, bytes: number): void {
     const holder = this.#holders.get(connection.address);
     const before = holder?.connections.get(connection);

@@ -1,21 +1,21 @@
 /**
- * A request and its response, whatever version of HTTP carries them. Connections work without I/O: bytes of a socket go
- * in, events and bytes for the socket come out.
+ * An exchange is a request with its response, in any version of HTTP. Connections work without I/O: bytes of a socket
+ * go in, events and bytes for the socket come out.
  */
 export type { Header } from "./http2/hpack.ts";
 import type { Header } from "./http2/hpack.ts";
 
 export interface RequestHead {
   readonly method: string;
-  /** Host and port as the client has written them, in lower case. */
+  /** The authority is the host and port as the client has written them, in lower case. */
   readonly authority: string;
-  /** Path and query, or `*`. */
+  /** The target is the path with the query, or `*`. */
   readonly target: string;
-  /** Names are in lower case. Without `host`, and without headers that concern a single connection. */
+  /** Names are in lower case. The list has neither `host` nor hop-by-hop headers. */
   readonly headers: readonly Header[];
-  /** False: the request ends with its head. */
+  /** Without a body, the request ends with its head. */
   readonly hasBody: boolean;
-  /** The protocol that the client wants to change to, e.g. `websocket`. HTTP/1.1 only. */
+  /** A client with HTTP/1.1 wants to change to this protocol, for example `websocket`. */
   readonly upgrade?: string | undefined;
 }
 
@@ -24,36 +24,36 @@ export interface ResponseHead {
   readonly status: number;
   readonly headers: readonly Header[];
   readonly hasBody: boolean;
-  /** With status 101: the other protocol. */
+  /** With status 101, this names the other protocol. */
   readonly upgrade?: string | undefined;
 }
 
-/** What comes from the other end after the head. */
+/** These events carry what the peer sends after the head. */
 export interface BodyEvents {
   /** `bytes` is valid during the call only. It counts as unread until `consume`. */
   onData(bytes: Uint8Array): void;
-  /** Not called if the head says that there is no body. */
+  /** This event does not occur if the head says that there is no body. */
   onEnd(trailers: readonly Header[]): void;
   /** `isFull` was true and is false now. */
   onDrained(): void;
-  /** The last event: the other end has gone, or has cancelled the exchange. */
+  /** The peer has gone or has cancelled the exchange. No event follows. */
   onAborted(reason: Error): void;
 }
 
-/** The way to the other end. After `end` and `abort`, writing does nothing. */
+/** A writer sends a body to the peer. After `end` and `abort`, writing does nothing. */
 export interface BodyWriter {
   /** Copies what it keeps. */
   write(bytes: Uint8Array): void;
   end(trailers?: readonly Header[]): void;
   /** Gives up both directions. No event follows. */
   abort(): void;
-  /** So many received bytes are processed. The other end stops when too many are not. */
+  /** Marks `count` received bytes as processed. The peer has to wait while too many are not. */
   consume(count: number): void;
   /** The other end does not read as fast as this one writes. Writing should wait for `onDrained`. */
   readonly isFull: boolean;
 }
 
-/** The server's end of an exchange. */
+/** This is the server's end of an exchange. */
 export interface ServerStream extends BodyWriter {
   /** Without a body, this also ends the response. */
   respond(head: ResponseHead): void;
@@ -61,23 +61,23 @@ export interface ServerStream extends BodyWriter {
 
 export type OnRequest = (head: RequestHead, stream: ServerStream) => BodyEvents;
 
-/** The client's end of an exchange. */
+/** This is the client's end of an exchange. */
 export interface ResponseEvents extends BodyEvents {
   onResponse(head: ResponseHead): void;
 }
 
-/** One end of a connection, without its socket. */
+/** This is one end of a connection, without its socket. */
 export interface Connection {
-  /** Bytes for the socket. */
+  /** These bytes wait for the socket. */
   readonly output: Uint8Array;
-  /** The owner of the socket has written so many bytes of `output`. */
+  /** The owner of the socket has written `count` bytes of `output`. */
   sent(count: number): void;
   receive(bytes: Uint8Array): void;
   /** The socket should be read no further for now. */
   readonly isPaused: boolean;
   /** The rest of `output` is to be written; then the socket is closed. */
   readonly isOver: boolean;
-  /** Without a running exchange. */
+  /** No exchange is running. */
   readonly isIdle: boolean;
   /** The other end has closed its direction. */
   ended(): void;
@@ -88,14 +88,14 @@ export interface Connection {
 export interface ServerConnection extends Connection {
   /** The client has begun a request and has not finished its head. */
   readonly hasPartialHead: boolean;
-  /** Bytes that wait for the client: `output`, and what flow control holds back. */
+  /** These bytes wait for the client: `output`, and what flow control holds back. */
   readonly unsentBytes: number;
   /** Running exchanges go on; then the connection is over. */
   shutDown(): void;
 }
 
 export interface ClientConnection extends Connection {
-  /** Whether `request` may be called now. */
+  /** `request` may be called only while this is true. */
   readonly canRequest: boolean;
   request(head: RequestHead, events: ResponseEvents): BodyWriter;
 }
@@ -108,5 +108,33 @@ export class HttpError extends Error {
   constructor(status: number, message: string) {
     super(message);
     this.status = status;
+  }
+}
+
+/** A server is the destination of a request. */
+export interface Server {
+  readonly address: string;
+  readonly port: number;
+  /** The server speaks HTTP/2 without TLS and without an upgrade. By default, it speaks HTTP/1.1. */
+  readonly isHttp2?: boolean;
+}
+
+/**
+ * The way in which an exchange has failed decides whether it may be retried.
+ *
+ * - `connectFailure`: there was no connection, so the server has not seen the request.
+ * - `staleConnection`: the server has closed a reused connection, probably before it has seen the request.
+ * - `reset`: the server may have acted on the request.
+ */
+export type ConnectionFailure = "connectFailure" | "staleConnection" | "reset";
+
+/** The connection pool passes this error to `onAborted`. */
+export class ConnectionError extends Error {
+  override readonly name = "ConnectionError";
+  readonly failure: ConnectionFailure;
+
+  constructor(cause: Error, failure: ConnectionFailure) {
+    super(cause.message, { cause });
+    this.failure = failure;
   }
 }

@@ -69,7 +69,9 @@ export class SocketWriter {
     this.#state = "writable";
   }
 
-  /** Flushes once after `defer`, which is `queueMicrotask` or `setImmediate`, so that several outputs need one write. */
+  /**
+   * Flushes once after `defer`, which is `queueMicrotask` or `setImmediate`, so that several outputs need one write.
+   */
   schedule(defer: (flush: () => void) => unknown): void {
     if (this.#isScheduled || this.isClosed) return;
     this.#isScheduled = true;

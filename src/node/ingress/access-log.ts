@@ -1,4 +1,7 @@
-/** One line of JSON for each request. Requests never wait for the log: lines are lost while it is too slow. */
+/**
+ * The access log has one line of JSON for each request. Requests never wait for the log: lines are lost while it is too
+ * slow.
+ */
 import { type Cancel, joinHostPort, type World } from "#lib/base/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
@@ -8,7 +11,7 @@ export interface AccessLogOutput {
 }
 
 const waitMs = 200;
-/** Of the lines that wait, in characters. */
+/** The lines that wait may have this many characters. */
 const waitingSizeMax = 8 * 1024 * 1024;
 const warningIntervalMs = 60_000;
 
@@ -17,7 +20,7 @@ export class AccessLog {
   readonly #output: AccessLogOutput;
   #waiting: string[] = [];
   #waitingSize = 0;
-  /** Set from the first waiting line to the end of its write. */
+  /** The timer is set from the first waiting line to the end of its write. */
   #cancelTimer: Cancel | undefined;
   #lost = 0;
   #warnedAtMs = -Infinity;
@@ -65,7 +68,7 @@ export class AccessLog {
   }
 }
 
-/** Without the query, which often has tokens. */
+/** The line leaves out the query, which often has tokens. */
 function lineOf(record: RequestRecord, nowMs: number): string {
   const { head, endpoint, status, receivedBytes, sentBytes } = record;
   return JSON.stringify({

@@ -1,15 +1,18 @@
-/** Answers to the challenges of ACME servers. The leader, which orders certificates, says what is needed at the IngressClass `kubun`. */
+/**
+ * The proxy answers the challenges of ACME servers. The leader, which orders certificates, says what is needed at the
+ * IngressClass `kubun`.
+ */
 import type { Informer } from "#api/client/index.ts";
 import { challengeAnnotation, ownClassName, thumbprintAnnotation } from "#api/routing/index.ts";
 import type { IngressClass } from "#api/types/networking.v1.ts";
 import { challengePath } from "#lib/acme/index.ts";
 import type { Logger } from "#lib/base/index.ts";
-import type { Answer } from "./own-answers.ts";
+import type { LocalReply } from "./local-replies.ts";
 
 type Classes = Pick<Informer<IngressClass>, "get" | "subscribe">;
 
-/** For HTTP-01 (RFC 8555 §8.3). Undefined: the path is no challenge, or the cluster has no account. */
-export function answerChallenge(path: string, classes: Classes): Answer | undefined {
+/** Answers HTTP-01 (RFC 8555 §8.3). Returns undefined if the path is no challenge, or the cluster has no account. */
+export function answerChallenge(path: string, classes: Classes): LocalReply | undefined {
   if (!path.startsWith(challengePath)) return undefined;
   const token = path.slice(challengePath.length);
   const proof = /^[\w-]+$/.test(token) ? keyAuthorization(token, classes) : undefined;
@@ -23,7 +26,7 @@ export interface TlsChallengeOptions<Context> {
   readonly certify: (host: string, keyAuthorization: string) => Promise<Context>;
 }
 
-/** For TLS-ALPN-01. Returns a function that finds the certificate for a host while it is being validated. */
+/** Answers TLS-ALPN-01. Returns a function that finds the certificate for a host while it is being validated. */
 export function followTlsChallenge<Context>(
   options: TlsChallengeOptions<Context>,
 ): (host: string) => Context | undefined {

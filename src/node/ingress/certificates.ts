@@ -1,4 +1,6 @@
-/** The certificates of hosts, from Secrets of type `kubernetes.io/tls`. Only Secrets that a route names are watched. */
+/**
+ * The certificates of hosts come from Secrets of type `kubernetes.io/tls`. Only Secrets that a route names are watched.
+ */
 import type { Secret } from "#api/types/core.v1.ts";
 import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
 import { type RouteCertificate, wildcardOf } from "#api/routing/index.ts";
@@ -18,16 +20,16 @@ interface Followed<Context> {
 
 export class HostCertificates<Context> {
   readonly #options: CertificateOptions<Context>;
-  /** By `namespace/name` of the Secret. */
+  /** The key is `namespace/name` of the Secret. */
   readonly #secrets = new Map<string, Followed<Context>>();
-  /** By the port of the node. */
+  /** The key is the port of the node. */
   #ports: ReadonlyMap<number, SecretsByHost> = new Map();
 
   constructor(options: CertificateOptions<Context>) {
     this.#options = options;
   }
 
-  /** `byPort`: for each port of the node, the certificates of its routes. */
+  /** `byPort` has the certificates of the routes for each port of the node. */
   follow(byPort: ReadonlyMap<number, readonly RouteCertificate[]>): void {
     this.#ports = new Map([...byPort].map(([port, certificates]) => [port, secretsByHost(certificates)]));
     const wanted = new Map([...byPort.values()].flat().map((each) => [keyOf(each), each]));
@@ -39,7 +41,7 @@ export class HostCertificates<Context> {
     for (const [key, { namespace, secret }] of wanted) if (!this.#secrets.has(key)) this.#watch(namespace, secret);
   }
 
-  /** For the name that a client has asked for at a port of the node. Undefined: there is no valid certificate. */
+  /** Returns the valid certificate, if any, for the name that a client has asked for at a port of the node. */
   find(name: string, port: number): Context | undefined {
     const secrets = this.#ports.get(port);
     for (const secret of secrets ? candidates(secrets, name.toLowerCase()) : []) {
@@ -65,7 +67,7 @@ export class HostCertificates<Context> {
     informer.start();
   }
 
-  /** Undefined: the Secret has no valid certificate. */
+  /** Returns undefined if the Secret has no valid certificate. */
   #load({ metadata, data = {} }: Secret): Context | undefined {
     const text = (key: string): string => Buffer.from(data[key] ?? "", "base64").toString();
     try {
@@ -78,11 +80,11 @@ export class HostCertificates<Context> {
   }
 }
 
-/** Keys of Secrets, by host or wildcard. The empty host stands for all. */
+/** The maps lead from a host or wildcard to the key of a Secret. The empty host stands for all. */
 interface SecretsByHost {
-  /** That Ingresses name. */
+  /** Ingresses name these Secrets. */
   readonly named: ReadonlyMap<string, string>;
-  /** For the other hosts of Ingresses. */
+  /** These Secrets serve the other hosts of Ingresses. */
   readonly implicit: ReadonlyMap<string, string>;
   readonly ofGateways: ReadonlyMap<string, string>;
 }
@@ -101,7 +103,7 @@ function secretsByHost(certificates: readonly RouteCertificate[]): SecretsByHost
   };
 }
 
-/** The best one first. */
+/** The best candidate comes first. */
 function candidates({ named, implicit, ofGateways }: SecretsByHost, host: string): readonly (string | undefined)[] {
   const wildcard = wildcardOf(host);
   const ofIngress = [named.get(host), ...(implicit.has(host) ? [named.get(wildcard), implicit.get(host)] : [])];

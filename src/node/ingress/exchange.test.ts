@@ -1,7 +1,7 @@
-/** The time limits of an exchange, with a clock of the test. */
+/** These tests cover the timeouts and retries of an exchange, with a fake clock. */
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import type { BodyWriter, ResponseEvents } from "#lib/http/index.ts";
+import { type BodyWriter, ConnectionError, type ConnectionFailure, type ResponseEvents } from "#lib/http/index.ts";
 import { Exchange } from "./exchange.ts";
 
 const nothing = (): void => undefined;
@@ -25,15 +25,15 @@ function start(isHttp2: boolean) {
     {
       world,
       isHttp2,
-      timeoutMs: 10_000,
+      responseTimeoutMs: 10_000,
       bodyBytesMax: 3,
-      onStart: nothing,
-      onOver: nothing,
-      onLost: nothing,
+      onAttemptStart: nothing,
+      onAttemptEnd: nothing,
+      onConnectFailure: nothing,
       upstream: { request: (_server, _head, given) => ((events = given), server) },
-      choose: () => ({ address: "10.0.0.1", port: 80, local: true }),
-      changeResponse: (headers) => headers,
-      fail: (status) => void seen.push(status),
+      selectEndpoint: () => ({ address: "10.0.0.1", port: 80, local: true }),
+      filterResponseHeaders: (headers) => headers,
+      sendLocalReply: (status) => void seen.push(status),
     },
   );
   const respond = () => events!.onResponse({ status: 200, headers: [], hasBody: true });
@@ -70,4 +70,42 @@ test("a body that grows too large after the response has begun breaks the respon
   respond();
   exchange.onData(new Uint8Array(4));
   expect(seen).toEqual([200, "server aborted", "client aborted"]);
+});
+
+test.each<[string, ConnectionFailure, number, string]>([
+  ["POST", "connectFailure", 1, "start 1 refused end start 1 refused end start 1 refused end 503"],
+  ["POST", "connectFailure", 70_000, "start 70000 refused end 503"],
+  ["PUT", "staleConnection", 1, "start 1 end start 1 end start 1 end 502"],
+  ["POST", "staleConnection", 1, "start 1 end 502"],
+  ["PUT", "reset", 1, "start 1 end 502"],
+])("%s after %s with a body of %d bytes: %s", (method, failure, bodyBytes, expected) => {
+  const seen: (number | string)[] = [];
+  const running: ResponseEvents[] = [];
+  const writer = { write: nothing, end: nothing, consume: nothing, abort: nothing, isFull: false };
+  const exchange = new Exchange(
+    { method, authority: "a", target: "/", headers: [], hasBody: true },
+    { ...writer, respond: nothing },
+    {
+      world: createFakeWorld(),
+      isHttp2: false,
+      responseTimeoutMs: 10_000,
+      bodyBytesMax: Infinity,
+      upstream: {
+        request(_server, _head, events) {
+          running.push(events);
+          return { ...writer, write: ({ length }) => void seen.push(length) };
+        },
+      },
+      selectEndpoint: () => ({ address: "10.0.0.1", port: 80, local: true }),
+      onAttemptStart: () => void seen.push("start"),
+      onConnectFailure: () => void seen.push("refused"),
+      filterResponseHeaders: (headers) => headers,
+      onAttemptEnd: () => void seen.push("end"),
+      sendLocalReply: (status) => void seen.push(status),
+    },
+  );
+  exchange.onData(new Uint8Array(bodyBytes));
+  for (const events of running) events.onAborted(new ConnectionError(new Error("failed"), failure));
+  exchange.onAborted();
+  expect(seen.join(" ")).toBe(expected);
 });

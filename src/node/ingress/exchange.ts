@@ -1,227 +1,301 @@
 /**
- * One request on its way through the proxy: forwarded to an endpoint, and once more to another one when the first has not
- * seen it. Both directions slow down to the slower side.
+ * One request with its response, on their way between the client (downstream) and an endpoint (upstream). The request is
+ * retried if the endpoint cannot have acted on it. Each direction slows down to its slower side.
+ *
+ *                   ┌──────────── retry ─────────────┐
+ *                   ▼                                │
+ *               selecting ───── endpoint ────► awaitingResponse ─── head of the response ───► relayingResponse
+ *                   │                                │                                               │
+ *                   │ no endpoint:                   │ timeout, reset or large body:                 │ end of the response;
+ *                   ▼ local reply                    ▼ local reply                                   ▼ a failure resets the client
+ *                   └──────────────────────────────► done ◄──────────────────────────────────────────┘
+ *
+ * The body of the request flows upstream in both `awaitingResponse` and `relayingResponse`. A client that goes away leads
+ * to `done` from each state. `selecting` lasts only within one synchronous call.
  */
 import type { Cancel, World } from "#lib/base/index.ts";
-import type {
-  BodyEvents,
-  BodyWriter,
-  Header,
-  RequestHead,
-  ResponseEvents,
-  ResponseHead,
-  Server,
-  ServerStream,
+import {
+  type BodyEvents,
+  type BodyWriter,
+  ConnectionError,
+  type Header,
+  type RequestHead,
+  type ResponseEvents,
+  type ResponseHead,
+  type Server,
+  type ServerStream,
 } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
-import { type FailureStatus, tooLarge } from "./own-answers.ts";
+import { type FailureStatus, tooLarge } from "./local-replies.ts";
 
-/** Sends a request to a server. Implemented by connections that are kept; see `lib/http`. */
+/** Sends requests to endpoints. `ConnectionPool` of `lib/http` implements this. */
 export interface Upstream {
+  /** No event is called before this method has returned. */
   request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter;
   /** Fails the running requests of a server that does not react to a new connection. Never rejects. */
   closeIfUnreachable(server: Server): Promise<void>;
 }
 
+/** The callbacks are listed in the order of the phases of a request. */
 export interface ExchangeOptions {
   readonly world: Pick<World, "clock">;
   readonly upstream: Pick<Upstream, "request">;
   /** The endpoints speak HTTP/2 without TLS. */
   readonly isHttp2: boolean;
-  /** The next endpoint to try. Undefined: there is none. */
-  readonly choose: (tried: readonly Backend[]) => Backend | undefined;
-  /** From the last byte of the request to the head of the response. */
-  readonly timeoutMs: number;
+  /** The timeout runs from the last byte of the request to the head of the response. */
+  readonly responseTimeoutMs: number;
   readonly bodyBytesMax: number;
-  readonly changeResponse: (headers: readonly Header[]) => readonly Header[];
-  /** Ends the exchange with an answer of the proxy. */
-  readonly fail: (status: FailureStatus, message: string) => void;
-  readonly onStart: (endpoint: Backend) => void;
-  readonly onOver: (endpoint: Backend) => void;
-  readonly onLost: (endpoint: Backend) => void;
+  /** Returns the endpoint for the next attempt, if there is one. It must not be among those that have `refused`. */
+  readonly selectEndpoint: (refused: readonly Backend[]) => Backend | undefined;
+  /** The exchange calls this before it sends the request to `endpoint`. */
+  readonly onAttemptStart: (endpoint: Backend) => void;
+  /** The exchange calls this when `endpoint` has not accepted a connection. */
+  readonly onConnectFailure: (endpoint: Backend) => void;
+  /** Returns the headers that the client gets with the response of an endpoint. */
+  readonly filterResponseHeaders: (headers: readonly Header[]) => readonly Header[];
+  /** The exchange calls this exactly once for each `onAttemptStart`, however the attempt ends. */
+  readonly onAttemptEnd: (endpoint: Backend) => void;
+  /** Answers the client in place of an endpoint. The exchange calls this last, and only if no response has begun. */
+  readonly sendLocalReply: (status: FailureStatus, message: string) => void;
+}
+
+type State =
+  | { readonly type: "selecting" }
+  | { readonly type: "awaitingResponse"; readonly attempt: Attempt }
+  | { readonly type: "relayingResponse"; readonly attempt: Attempt }
+  /** The last attempt stays, because its connection still waits for the bytes that the client has not taken. */
+  | { readonly type: "done"; readonly attempt: Attempt | undefined };
+
+/** An attempt sends the request to one endpoint. */
+interface Attempt {
+  /** The first attempt has the number 1. */
+  readonly number: number;
+  readonly endpoint: Backend;
+  readonly writer: BodyWriter;
+  /** These bytes were written to a full side. Their sender gets credit for them when that side has drained. */
+  unconsumedRequestBytes: number;
+  unconsumedResponseBytes: number;
 }
 
 const attemptsMax = 3;
-/** A longer beginning of a body cannot be sent a second time. */
-const repeatBytesMax = 64 * 1024;
-/** Between two parts of the body of a request. */
-const pauseMsMax = 60_000;
-const repeatable: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE"]);
+/** A request cannot be retried after this many bytes of its body. */
+const retryBufferBytesMax = 64 * 1024;
+/** A client may pause this long within the body of its request. */
+const bodyIdleTimeoutMs = 60_000;
+/** RFC 9110 §9.2.2 allows a retry of these methods. */
+const idempotentMethods: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE", "TRACE"]);
+const noEndpointAccepts = "No endpoint of the Service accepts connections.";
 
 export class Exchange implements BodyEvents {
   readonly #head: RequestHead;
-  readonly #client: ServerStream;
+  readonly #downstream: ServerStream;
   readonly #options: ExchangeOptions;
-  /** Endpoints that have not accepted a connection. */
-  readonly #tried: Backend[] = [];
-  #attempts = 0;
-  #endpoint: Backend | undefined;
-  #server: BodyWriter | undefined;
-  /** The body so far, for another attempt. Undefined: there cannot be one. */
-  #sent: Uint8Array[] | undefined = [];
-  #sentBytes = 0;
-  #trailers: readonly Header[] | undefined;
-  /** Bytes that one side has sent and the other has not taken. */
-  #owedToClient = 0;
-  #owedToServer = 0;
+  readonly #body = new RequestBody();
+  /** These endpoints have not accepted a connection. */
+  readonly #refused: Backend[] = [];
+  #state: State = { type: "selecting" };
+  /** One timer runs until the response begins: first the idle timeout of the body, then the response timeout. */
   #cancelTimer: Cancel | undefined;
-  /** When the client has last sent, or could send again. */
-  #lastDataMs = 0;
-  #hasResponse = false;
-  #isOver = false;
 
-  constructor(head: RequestHead, client: ServerStream, options: ExchangeOptions) {
+  constructor(head: RequestHead, downstream: ServerStream, options: ExchangeOptions) {
     this.#head = head;
-    this.#client = client;
+    this.#downstream = downstream;
     this.#options = options;
-    this.#attempt();
-    if (!head.hasBody) this.#awaitResponse();
+    this.#startAttempt(1);
+    if (this.#state.type === "done") return;
+    if (!head.hasBody) this.#startResponseTimeout();
     // A call of gRPC may be silent for any time.
-    else if (!options.isHttp2 && !this.#isOver) this.#awaitData(pauseMsMax);
+    else if (!options.isHttp2) this.#startBodyIdleTimeout(bodyIdleTimeoutMs);
   }
 
-  // --- From the client
+  // --- The client causes these events.
 
   onData(bytes: Uint8Array): void {
-    const server = this.#server;
-    if (this.#isOver || server === undefined) return this.#client.consume(bytes.length);
-    this.#lastDataMs = this.#options.world.clock.monotonicMs();
-    this.#remember(bytes);
-    if (this.#sentBytes > this.#options.bodyBytesMax) {
-      this.#client.consume(bytes.length);
-      return this.#giveUp(413, tooLarge(this.#options.bodyBytesMax));
+    const attempt = this.#activeAttempt;
+    if (attempt === undefined) return this.#downstream.consume(bytes.length);
+    const { world, bodyBytesMax } = this.#options;
+    this.#body.add(bytes);
+    this.#body.idleSinceMs = world.clock.monotonicMs();
+    if (this.#body.length > bodyBytesMax) {
+      this.#downstream.consume(bytes.length);
+      return this.#cancel(413, tooLarge(bodyBytesMax));
     }
-    server.write(bytes);
-    if (server.isFull) this.#owedToClient += bytes.length;
-    else this.#client.consume(bytes.length);
+    attempt.writer.write(bytes);
+    if (attempt.writer.isFull) attempt.unconsumedRequestBytes += bytes.length;
+    else this.#downstream.consume(bytes.length);
   }
 
   onEnd(trailers: readonly Header[]): void {
-    if (this.#isOver) return;
-    this.#trailers = trailers;
-    this.#server?.end(trailers);
-    this.#awaitResponse();
+    const attempt = this.#activeAttempt;
+    if (attempt === undefined) return;
+    this.#body.trailers = trailers;
+    attempt.writer.end(trailers);
+    if (this.#state.type === "awaitingResponse") this.#startResponseTimeout();
   }
 
-  /** The client takes bytes again. */
   onDrained(): void {
-    this.#server?.consume(this.#owedToServer);
-    this.#owedToServer = 0;
+    const attempt = this.#lastAttempt;
+    if (attempt === undefined) return;
+    attempt.writer.consume(attempt.unconsumedResponseBytes);
+    attempt.unconsumedResponseBytes = 0;
   }
 
   onAborted(): void {
-    this.#server?.abort();
+    this.#lastAttempt?.writer.abort();
     this.#finish();
   }
 
-  // --- To the server
+  // --- An endpoint causes these events.
 
-  #attempt(): void {
-    const endpoint = this.#options.choose(this.#tried);
-    if (endpoint === undefined) {
-      const wasTried = this.#tried.length > 0;
-      return this.#fail(
-        503,
-        wasTried ? "No endpoint of the Service accepts connections." : "The Service has no endpoints.",
-      );
-    }
-    this.#attempts++;
-    this.#endpoint = endpoint;
-    this.#options.onStart(endpoint);
-    const { upstream, isHttp2 } = this.#options;
-    const server = upstream.request({ ...endpoint, isHttp2 }, this.#head, {
-      onResponse: (head) => this.#respond(head),
-      onData: (bytes) => {
-        this.#client.write(bytes);
-        if (this.#client.isFull) this.#owedToServer += bytes.length;
-        else server.consume(bytes.length);
-      },
-      onEnd: (trailers) => {
-        this.#finish();
-        this.#client.end(trailers);
-      },
-      onDrained: () => {
-        this.#lastDataMs = this.#options.world.clock.monotonicMs();
-        this.#client.consume(this.#owedToClient);
-        this.#owedToClient = 0;
-      },
-      onAborted: (reason) => this.#lost(reason),
-    });
-    this.#server = server;
-    for (const bytes of this.#sent ?? []) server.write(bytes);
-    if (this.#trailers !== undefined) server.end(this.#trailers);
-  }
-
-  #respond(head: ResponseHead): void {
-    this.#hasResponse = true;
-    this.#sent = undefined;
+  #onResponse(attempt: Attempt, head: ResponseHead): void {
+    this.#state = { type: "relayingResponse", attempt };
+    this.#body.dropRetryBuffer();
     this.#cancelTimer?.();
-    this.#client.respond({ ...head, headers: this.#options.changeResponse(head.headers) });
+    this.#downstream.respond({ ...head, headers: this.#options.filterResponseHeaders(head.headers) });
     if (!head.hasBody && head.status !== 101) this.#finish();
   }
 
-  #lost(reason: Error): void {
-    if (this.#isOver) return;
-    const { isUnsent = false, isUnanswered = false } = reason as { isUnsent?: boolean; isUnanswered?: boolean };
-    const mayRepeat = isUnsent || (isUnanswered && repeatable.has(this.#head.method));
-    if (isUnsent && this.#endpoint !== undefined) {
-      this.#tried.push(this.#endpoint);
-      this.#options.onLost(this.#endpoint);
+  #onResponseData(attempt: Attempt, bytes: Uint8Array): void {
+    this.#downstream.write(bytes);
+    if (this.#downstream.isFull) attempt.unconsumedResponseBytes += bytes.length;
+    else attempt.writer.consume(bytes.length);
+  }
+
+  #onResponseEnd(trailers: readonly Header[]): void {
+    this.#finish();
+    this.#downstream.end(trailers);
+  }
+
+  #onUpstreamDrained(attempt: Attempt): void {
+    this.#body.idleSinceMs = this.#options.world.clock.monotonicMs();
+    this.#consumeRequestBytes(attempt);
+  }
+
+  #onUpstreamReset(attempt: Attempt, reason: Error): void {
+    if (this.#state.type === "done") return;
+    const failure = reason instanceof ConnectionError ? reason.failure : "reset";
+    if (failure === "connectFailure") {
+      this.#refused.push(attempt.endpoint);
+      this.#options.onConnectFailure(attempt.endpoint);
     }
-    this.#release();
-    if (mayRepeat && this.#sent !== undefined && this.#attempts < attemptsMax) {
-      this.#client.consume(this.#owedToClient);
-      this.#owedToClient = 0;
-      this.#attempt();
-    } else if (isUnsent) this.#fail(503, "No endpoint of the Service accepts connections.");
+    const isRetriable =
+      failure === "connectFailure" || (failure === "staleConnection" && idempotentMethods.has(this.#head.method));
+    if (isRetriable && this.#body.isReplayable && attempt.number < attemptsMax) this.#retry(attempt);
+    else if (failure === "connectFailure") this.#fail(503, noEndpointAccepts);
     else this.#fail(502, "The application has closed the connection without an answer.");
   }
 
-  #remember(bytes: Uint8Array): void {
-    this.#sentBytes += bytes.length;
-    if (this.#sentBytes > repeatBytesMax) this.#sent = undefined;
-    this.#sent?.push(bytes.slice());
-  }
+  // --- These methods change the state.
 
-  #awaitData(waitMs: number): void {
-    const { clock } = this.#options.world;
-    this.#cancelTimer = clock.after(waitMs, () => {
-      // While the server takes no bytes, the client cannot send any.
-      const leftMs = this.#owedToClient > 0 ? pauseMsMax : this.#lastDataMs + pauseMsMax - clock.monotonicMs();
-      if (leftMs > 0) this.#awaitData(leftMs);
-      else this.#giveUp(408, "The rest of the request has not arrived in time.");
+  #startAttempt(number: number): void {
+    const { upstream, isHttp2, selectEndpoint, onAttemptStart } = this.#options;
+    const endpoint = selectEndpoint(this.#refused);
+    if (endpoint === undefined) {
+      return this.#fail(503, this.#refused.length > 0 ? noEndpointAccepts : "The Service has no endpoints.");
+    }
+    onAttemptStart(endpoint);
+    const writer = upstream.request({ ...endpoint, isHttp2 }, this.#head, {
+      onResponse: (head) => this.#onResponse(attempt, head),
+      onData: (bytes) => this.#onResponseData(attempt, bytes),
+      onEnd: (trailers) => this.#onResponseEnd(trailers),
+      onDrained: () => this.#onUpstreamDrained(attempt),
+      onAborted: (reason) => this.#onUpstreamReset(attempt, reason),
     });
+    const attempt: Attempt = { number, endpoint, writer, unconsumedRequestBytes: 0, unconsumedResponseBytes: 0 };
+    this.#state = { type: "awaitingResponse", attempt };
+    this.#body.replay(writer);
   }
 
-  #awaitResponse(): void {
-    if (this.#isOver || this.#hasResponse) return;
-    this.#cancelTimer?.();
-    this.#cancelTimer = this.#options.world.clock.after(this.#options.timeoutMs, () =>
-      this.#giveUp(504, "The application has not answered in time."),
-    );
+  #retry(failed: Attempt): void {
+    this.#state = { type: "selecting" };
+    this.#options.onAttemptEnd(failed.endpoint);
+    this.#consumeRequestBytes(failed);
+    this.#startAttempt(failed.number + 1);
   }
 
-  #giveUp(status: FailureStatus, message: string): void {
-    this.#server?.abort();
+  /** Gives up an attempt that still runs. */
+  #cancel(status: FailureStatus, message: string): void {
+    this.#lastAttempt?.writer.abort();
     this.#fail(status, message);
   }
 
   #fail(status: FailureStatus, message: string): void {
+    const { type } = this.#state;
+    if (type === "done") return;
     this.#finish();
-    // The client must not take a part for the whole.
-    if (this.#hasResponse) this.#client.abort();
-    else this.#options.fail(status, message);
+    // The client must not take a part of the response for the whole.
+    if (type === "relayingResponse") this.#downstream.abort();
+    else this.#options.sendLocalReply(status, message);
   }
 
   #finish(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#state.type === "done") return;
+    const attempt = this.#activeAttempt;
+    this.#state = { type: "done", attempt };
     this.#cancelTimer?.();
-    this.#release();
+    if (attempt !== undefined) this.#options.onAttemptEnd(attempt.endpoint);
   }
 
-  #release(): void {
-    if (this.#endpoint !== undefined) this.#options.onOver(this.#endpoint);
-    this.#endpoint = undefined;
+  // --- These methods keep the timeouts and the flow control.
+
+  #startBodyIdleTimeout(waitMs: number): void {
+    const { clock } = this.#options.world;
+    this.#cancelTimer = clock.after(waitMs, () => {
+      // While the endpoint takes no bytes, the client cannot send any.
+      const isHeldBack = (this.#activeAttempt?.unconsumedRequestBytes ?? 0) > 0;
+      const leftMs = isHeldBack ? bodyIdleTimeoutMs : this.#body.idleSinceMs + bodyIdleTimeoutMs - clock.monotonicMs();
+      if (leftMs > 0) this.#startBodyIdleTimeout(leftMs);
+      else this.#cancel(408, "The rest of the request has not arrived in time.");
+    });
+  }
+
+  #startResponseTimeout(): void {
+    const { world, responseTimeoutMs } = this.#options;
+    this.#cancelTimer?.();
+    this.#cancelTimer = world.clock.after(responseTimeoutMs, () =>
+      this.#cancel(504, "The application has not answered in time."),
+    );
+  }
+
+  #consumeRequestBytes(attempt: Attempt): void {
+    this.#downstream.consume(attempt.unconsumedRequestBytes);
+    attempt.unconsumedRequestBytes = 0;
+  }
+
+  get #activeAttempt(): Attempt | undefined {
+    return this.#state.type === "done" ? undefined : this.#lastAttempt;
+  }
+
+  get #lastAttempt(): Attempt | undefined {
+    return this.#state.type === "selecting" ? undefined : this.#state.attempt;
+  }
+}
+
+/** Tracks what the client has sent of its body, and keeps a short body for a retry. */
+class RequestBody {
+  length = 0;
+  /** At this time the client last sent bytes, or was allowed to send again. */
+  idleSinceMs = 0;
+  /** The trailers are set, perhaps to an empty list, when the body is complete. */
+  trailers: readonly Header[] | undefined;
+  #retryBuffer: Uint8Array[] | undefined = [];
+
+  get isReplayable(): boolean {
+    return this.#retryBuffer !== undefined;
+  }
+
+  add(bytes: Uint8Array): void {
+    this.length += bytes.length;
+    if (this.length > retryBufferBytesMax) this.dropRetryBuffer();
+    this.#retryBuffer?.push(bytes.slice());
+  }
+
+  dropRetryBuffer(): void {
+    this.#retryBuffer = undefined;
+  }
+
+  replay(writer: BodyWriter): void {
+    for (const bytes of this.#retryBuffer ?? []) writer.write(bytes);
+    if (this.trailers !== undefined) writer.end(this.trailers);
   }
 }

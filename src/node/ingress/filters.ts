@@ -1,10 +1,10 @@
-/** What a route changes of requests and responses. Pure. */
+/** These functions apply the filters of a route to requests and responses. */
 import type { HeaderChange, PathChange, Redirect, Route, WeightedBackend } from "#api/routing/index.ts";
 import type { Header, RequestHead } from "#lib/http/index.ts";
-import type { Answer } from "./own-answers.ts";
+import type { LocalReply } from "./local-replies.ts";
 import { hostOf } from "./request-target.ts";
 
-/** `random`: from 0 to 1. Undefined: no backend wants requests. */
+/** `random` returns a number from 0 to 1. The result is undefined if no backend wants requests. */
 export function chooseBackend(backends: readonly WeightedBackend[], random: () => number): WeightedBackend | undefined {
   if (backends.length === 1 && backends[0]!.weight > 0) return backends[0];
   const total = backends.reduce((sum, { weight }) => sum + weight, 0);
@@ -12,7 +12,7 @@ export function chooseBackend(backends: readonly WeightedBackend[], random: () =
   return backends.find(({ weight }) => weight > 0 && (left -= weight) < 0);
 }
 
-/** Where a message ends and who it is for is not for routes to say. Others could then smuggle requests. */
+/** Routes must not change the framing or the host of a message, because that would let requests be smuggled. */
 const ofMessage: ReadonlySet<string> = new Set([
   "connection",
   "content-length",
@@ -37,7 +37,7 @@ export function changeHeaders(headers: readonly Header[], change: HeaderChange |
 const isSafe = (name: string, value: string): boolean =>
   !ofMessage.has(name) && /^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name) && /^[\t -~\x80-\xff]*$/.test(value);
 
-/** `path`: that of the request, as routes see it. */
+/** `path` is the path of the request as routes see it. */
 export function rewrite(head: RequestHead, path: string, route: Route): RequestHead {
   const change = route.filters?.rewrite;
   if (change === undefined) return head;
@@ -50,12 +50,12 @@ export function rewrite(head: RequestHead, path: string, route: Route): RequestH
 
 export interface RedirectContext {
   readonly path: string;
-  /** That the client has connected to. */
+  /** The client has connected to this port. */
   readonly port: number;
   readonly isSecure: boolean;
 }
 
-export function redirect(head: RequestHead, route: Route, to: Redirect, context: RedirectContext): Answer {
+export function redirect(head: RequestHead, route: Route, to: Redirect, context: RedirectContext): LocalReply {
   const scheme = to.scheme ?? (context.isSecure ? "https" : "http");
   const usual = scheme === "https" ? 443 : 80;
   const port = to.port ?? (to.scheme === undefined ? context.port : usual);

@@ -1,24 +1,24 @@
-/** Requests that wait until their Service has an endpoint, because an autoscaler is starting its first pod. */
+/** Requests wait here until their Service has an endpoint, while an autoscaler is starting its first pod. */
 import type { Clock } from "#lib/base/index.ts";
 import type { BodyEvents } from "#lib/http/index.ts";
 
 export interface HeldRequest {
-  /** `namespace/name` */
+  /** The key of the Service is `namespace/name`. */
   readonly service: string;
-  /** False as long as the request has to wait. */
+  /** Returns false as long as the request has to wait. */
   readonly isServable: () => boolean;
-  /** Forwards or refuses the request. Gets what the client has sent so far. */
+  /** Forwards or refuses the request. The result gets what the client has sent so far. */
   readonly resume: () => BodyEvents;
 }
 
-/** Long enough for a new node. */
+/** A request waits long enough for a new node to start. */
 const waitMsMax = 120_000;
 const requestsOfServiceMax = 2_000;
 const requestsMax = 10_000;
 
 export class HeldRequests {
   readonly #clock: Clock;
-  /** For each Service its requests, each with the function that ends its waiting. */
+  /** The map has the requests of each Service, each with the function that ends its waiting. */
   readonly #waiting = new Map<string, Map<HeldRequest, () => void>>();
   #count = 0;
 
@@ -27,8 +27,8 @@ export class HeldRequests {
   }
 
   /**
-   * Undefined: too many requests wait already. No byte of the body is consumed meanwhile, so a client cannot send more than
-   * its window.
+   * Returns undefined if too many requests wait already. No byte of the body is consumed meanwhile, so a client cannot
+   * send more than its window.
    */
   hold(request: HeldRequest): BodyEvents | undefined {
     const waiting = this.#waiting.get(request.service) ?? new Map<HeldRequest, () => void>();
@@ -61,7 +61,7 @@ export class HeldRequests {
     };
   }
 
-  /** After a change of the Service or of its endpoints. */
+  /** The proxy calls this after a change of the Service or of its endpoints. */
   check(service: string): void {
     for (const [request, release] of this.#waiting.get(service) ?? []) if (request.isServable()) release();
   }

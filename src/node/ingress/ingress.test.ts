@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
-import { chooseEndpoint, chooseForClient } from "./choose-endpoint.ts";
+import { chooseEndpoint, chooseForClient } from "./load-balancer.ts";
 import { hostOf, pathOf } from "./request-target.ts";
 
 const endpoints: readonly Backend[] = Array.from({ length: 10 }, (_, index) => ({

@@ -14,42 +14,43 @@ import {
   RoutingSource,
   TooMuchWorkError,
 } from "#api/routing/index.ts";
-import { keyOf as objectKeyOf } from "#api/index.ts";
+import { keyOf } from "#api/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { BodyEvents, BodyWriter, Header, OnRequest, RequestHead, ServerStream } from "#lib/http/index.ts";
 import { type Backend, endpointsOfPort, portOf, serviceOf } from "#node/proxy/index.ts";
 import { answerChallenge } from "./acme-answers.ts";
-import { chooseEndpoint, chooseForClient, fractionOf } from "./choose-endpoint.ts";
+import { chooseEndpoint, chooseForClient, fractionOf } from "./load-balancer.ts";
 import { Exchange, type Upstream } from "./exchange.ts";
 import { changeHeaders, chooseBackend, redirect, rewrite } from "./filters.ts";
 import { HeldRequests } from "./held-requests.ts";
 import type { MeasuredServices } from "./measured-services.ts";
 import { IngressMetrics } from "./metrics.ts";
 import { startCopy, withCopies } from "./mirror.ts";
-import { type Answer, failure, notFound, redirectToTls, tooLarge } from "./own-answers.ts";
+import { type LocalReply, failure, notFound, redirectToTls, tooLarge } from "./local-replies.ts";
 import { RecordedStream, type Recording, type RequestRecord } from "./recorded-stream.ts";
 import { hostOf, pathOf } from "./request-target.ts";
+import { UpstreamHosts } from "./upstream-hosts.ts";
 
 export interface IngressOptions extends RoutingInformers {
   readonly world: World;
   readonly nodeName: string;
   readonly endpointSlices: Informer<EndpointSlice>;
-  /** The ports for Ingresses. Gateways can use them, too. */
+  /** Ingresses are served on these ports. Gateways can use them, too. */
   readonly ports: readonly number[];
   readonly userOfPort: (port: number) => string | undefined;
-  /** The ports that Gateways need besides. Called again when they change. */
+  /** The proxy reports the further ports that Gateways need, and again when they change. */
   readonly onPorts: (ports: ReadonlyMap<number, GatewayPort>) => void;
   readonly upstream: Upstream;
-  /** The certificates that the routes need, by the port of the node. Called again when they change. */
+  /** The proxy reports the certificates that the routes need, by the port of the node, and again when they change. */
   readonly onCertificates: (certificates: ReadonlyMap<number, readonly RouteCertificate[]>) => void;
-  /** Absent: no request is counted or held, and a canary gets no share of its own. */
+  /** Without this, no request is counted or held, and a canary gets no share of its own. */
   readonly measured?: MeasuredServices;
-  /** Called at the end of each request. */
+  /** The proxy calls this at the end of each request. */
   readonly onRecord?: ((record: RequestRecord) => void) | undefined;
 }
 
 export interface GatewayPort {
-  /** That clients connect to. */
+  /** Clients connect to this port. */
   readonly port: number;
   readonly isSecure: boolean;
 }
@@ -57,42 +58,33 @@ export interface GatewayPort {
 export interface Client {
   readonly address: string;
   readonly port: number;
-  /** Where this node listens. Default: `port`. */
+  /** The node listens on this port. By default it equals `port`. */
   readonly localPort?: number;
   readonly isSecure: boolean;
 }
 
-interface Found {
+interface RouteMatch {
   readonly route: Route;
-  /** Of the request, as routes see it. */
+  /** This is the path of the request as routes see it. */
   readonly path: string;
 }
 
 interface Endpoints {
-  /** `namespace/name` */
+  /** The key of the Service is `namespace/name`. */
   readonly service: string;
   readonly all: readonly Backend[];
   readonly hasAffinity: boolean;
   readonly isHttp2: boolean;
 }
 
-interface Load {
-  readonly endpoint: Backend;
-  /** Of the first exchange. */
-  readonly backend: RouteBackend;
-  count: number;
-}
-
-/** Values of `appProtocol` (KEP-3726), and the name that many charts use. */
+/** These values of `appProtocol` mean HTTP/2. KEP-3726 defines the first, and many charts use the second. */
 const http2Protocols: ReadonlySet<string> = new Set(["kubernetes.io/h2c", "grpc"]);
 const serviceIndex = "service";
-/** For routes that say nothing. */
-const responseMsMax = 300_000;
-/** An endpoint that has refused a connection gets requests only if there is no other. */
-const suspectMs = 10_000;
-/** Changes of endpoints are collected for so long. */
+/** This timeout applies to routes that set none. */
+const responseTimeoutMsDefault = 300_000;
+/** Changes of endpoints are collected for this long. */
 const removedCheckMs = 500;
-/** With so many routes, plans get only `planShare` of the time. */
+/** From this number of routes on, rebuilding the tables may use only `planShare` of the time. */
 const manyRoutes = 200;
 const planShare = 0.25;
 const planPauseMsMax = 500;
@@ -103,14 +95,11 @@ export class IngressProxy {
   readonly #source: RoutingSource;
   readonly #recording: Recording;
   readonly #held: HeldRequests;
-  /** By port. */
+  /** Each port of the node has its own table. */
   #tables: ReadonlyMap<number, RouteTable> = new Map();
-  /** By Service and port. Emptied when a Service or a slice changes. */
+  /** The key names a Service and a port. The map is emptied when a Service or a slice changes. */
   readonly #endpoints = new Map<string, Endpoints>();
-  /** Running exchanges, by endpoint. */
-  readonly #load = new Map<string, Load>();
-  /** Until when they are avoided, by endpoint. */
-  readonly #suspects = new Map<string, number>();
+  readonly #hosts: UpstreamHosts;
   #unsubscribe: readonly (() => void)[] = [];
   #isPlanned = false;
   #nextPlanAtMs = 0;
@@ -119,6 +108,7 @@ export class IngressProxy {
   constructor(options: IngressOptions) {
     this.#options = options;
     this.#source = new RoutingSource(options);
+    this.#hosts = new UpstreamHosts(options.world.clock);
     this.#held = new HeldRequests(options.world.clock);
     const onRecord = (record: RequestRecord): void => {
       if (record.measured !== undefined) options.measured?.end(record.measured, record);
@@ -139,9 +129,9 @@ export class IngressProxy {
     await Promise.all([this.#source.synced, endpointSlices.synced]);
     this.#unsubscribe = [
       this.#source.subscribe(() => this.#planSoon()),
-      services.subscribe(({ object }) => onChange([objectKeyOf(object)])),
+      services.subscribe(({ object }) => onChange([keyOf(object)])),
       endpointSlices.subscribe(({ object }) => onChange(serviceOf(object))),
-      ...(measured ? [measured.traffic.subscribe(({ object }) => this.#held.check(objectKeyOf(object)))] : []),
+      ...(measured ? [measured.traffic.subscribe(({ object }) => this.#held.check(keyOf(object)))] : []),
       endpointSlices.subscribe(() => this.#checkRemovedSoon()),
     ];
     this.#plan();
@@ -195,22 +185,22 @@ export class IngressProxy {
   }
 
   #onRequest(client: Client, head: RequestHead, stream: RecordedStream): BodyEvents {
-    const found = this.#find(client, head);
-    if ("status" in found) return answer(stream, found);
+    const found = this.#matchRoute(client, head);
+    if ("status" in found) return sendLocalReply(stream, found);
     const { route, path } = found;
     stream.owner = route.owner;
-    if (route.needsTls && !client.isSecure) return answer(stream, redirectToTls(head));
+    if (route.needsTls && !client.isSecure) return sendLocalReply(stream, redirectToTls(head));
     const to = route.filters?.redirect;
-    if (to !== undefined) return answer(stream, redirect(head, route, to, { path, ...client }));
+    if (to !== undefined) return sendLocalReply(stream, redirect(head, route, to, { path, ...client }));
     const { bodyBytesMax } = route;
     if (bodyBytesMax !== undefined && announcedBytes(head) > bodyBytesMax) {
-      return answer(stream, failure(head, 413, tooLarge(bodyBytesMax)));
+      return sendLocalReply(stream, failure(head, 413, tooLarge(bodyBytesMax)));
     }
     return this.#dispatch(client, found, head, stream);
   }
 
-  /** The route of the request, or what the proxy answers without one. */
-  #find(client: Client, head: RequestHead): Found | Answer {
+  /** Returns the route of the request, or the local reply if there is none. */
+  #matchRoute(client: Client, head: RequestHead): RouteMatch | LocalReply {
     const host = hostOf(head.authority);
     const path = pathOf(head.target);
     if (path === undefined) return failure(head, 400, "The path has an invalid escape.");
@@ -228,11 +218,11 @@ export class IngressProxy {
   }
 
   /** Chooses the Service. The request waits if an autoscaler has yet to start its first pod. */
-  #dispatch(client: Client, found: Found, head: RequestHead, stream: RecordedStream): BodyEvents {
+  #dispatch(client: Client, found: RouteMatch, head: RequestHead, stream: RecordedStream): BodyEvents {
     const { world, measured } = this.#options;
     const backend = chooseBackend(found.route.backends, () => world.random.float());
     if (backend === undefined || backend.isInvalid)
-      return answer(stream, failure(head, 500, "The route has no valid backend."));
+      return sendLocalReply(stream, failure(head, 500, "The route has no valid backend."));
     const resume = (): BodyEvents => this.#forward(client, { ...found, backend }, head, stream);
     const service = `${backend.namespace}/${backend.service}`;
     if (!measured?.begin(service)) return resume();
@@ -243,13 +233,13 @@ export class IngressProxy {
 
   #forward(
     client: Client,
-    to: Found & { readonly backend: Route["backends"][number] },
+    to: RouteMatch & { readonly backend: Route["backends"][number] },
     received: RequestHead,
     stream: RecordedStream,
   ): BodyEvents {
     const { world, upstream } = this.#options;
     const { route, path, backend } = to;
-    const { filters, timeoutMs = responseMsMax, bodyBytesMax = Infinity } = route;
+    const { filters, timeoutMs = responseTimeoutMsDefault, bodyBytesMax = Infinity } = route;
     const changed = rewrite(forwarded(received, client), path, route);
     const common = { ...changed, headers: changeHeaders(changed.headers, filters?.requestHeaders) };
     const head = { ...common, headers: changeHeaders(common.headers, backend.requestHeaders) };
@@ -258,18 +248,18 @@ export class IngressProxy {
       world,
       upstream,
       isHttp2,
-      timeoutMs,
+      responseTimeoutMs: timeoutMs,
       bodyBytesMax,
-      choose: (tried) => this.#choose(backend, client, tried),
-      changeResponse: (headers) =>
-        changeHeaders(changeHeaders(headers, backend.responseHeaders), filters?.responseHeaders),
-      fail: (status, message) => void answer(stream, failure(received, status, message)),
-      onStart: (endpoint) => {
+      selectEndpoint: (refused) => this.#selectEndpoint(backend, client, refused),
+      onAttemptStart: (endpoint) => {
         stream.endpoint = endpoint;
-        this.#count(backend, endpoint, 1);
+        this.#hosts.startRequest(endpoint, backend);
       },
-      onOver: (endpoint) => this.#count(backend, endpoint, -1),
-      onLost: (endpoint) => void this.#suspects.set(keyOf(endpoint), world.clock.monotonicMs() + suspectMs),
+      onConnectFailure: (endpoint) => this.#hosts.markUnhealthy(endpoint),
+      filterResponseHeaders: (headers) =>
+        changeHeaders(changeHeaders(headers, backend.responseHeaders), filters?.responseHeaders),
+      onAttemptEnd: (endpoint) => this.#hosts.endRequest(endpoint),
+      sendLocalReply: (status, message) => void sendLocalReply(stream, failure(received, status, message)),
     });
     const copies = this.#mirror(filters?.mirrors, client, common);
     return copies.length === 0 ? exchange : withCopies(exchange, copies);
@@ -280,25 +270,22 @@ export class IngressProxy {
     if (head.upgrade !== undefined) return [];
     return mirrors.flatMap((mirror) => {
       if (world.random.float() >= mirror.fraction) return [];
-      const endpoint = this.#choose(mirror, client, []);
+      const endpoint = this.#selectEndpoint(mirror, client, []);
       const { isHttp2 } = this.#endpointsOf(mirror);
       return endpoint === undefined ? [] : [startCopy(head, { world, upstream, server: { ...endpoint, isHttp2 } })];
     });
   }
 
-  /** `tried`: endpoints that have not accepted the request. */
-  #choose(backend: RouteBackend, client: Client, tried: readonly Backend[]): Backend | undefined {
+  /** The endpoints in `refused` have not accepted a connection for this request. */
+  #selectEndpoint(backend: RouteBackend, client: Client, refused: readonly Backend[]): Backend | undefined {
     const { world, measured } = this.#options;
     const { service, all, hasAffinity } = this.#endpointsOf(backend);
-    const nowMs = world.clock.monotonicMs();
-    const isSuspect = (each: Backend): boolean => (this.#suspects.get(keyOf(each)) ?? 0) > nowMs;
-    const others = tried.length === 0 ? all : all.filter((each) => !tried.includes(each));
-    const sound = this.#suspects.size === 0 ? others : others.filter((each) => !isSuspect(each));
-    const usable = sound.length > 0 ? sound : others;
+    const others = refused.length === 0 ? all : all.filter((each) => !refused.includes(each));
+    const usable = this.#hosts.preferHealthy(others);
     const draw = (): number => (hasAffinity ? fractionOf(client.address) : world.random.float());
     const candidates = measured?.ofOneVersion(service, usable, draw) ?? usable;
     if (hasAffinity) return chooseForClient(candidates, client.address);
-    const load = (each: Backend): number => this.#load.get(keyOf(each))?.count ?? 0;
+    const load = (each: Backend): number => this.#hosts.activeRequestsOf(each);
     return chooseEndpoint(candidates, { load, random: () => world.random.float() });
   }
 
@@ -319,38 +306,29 @@ export class IngressProxy {
     return endpoints;
   }
 
-  /** An endpoint that is removed may finish its exchanges. But when its node has died, they are repeated or fail at once. */
+  /**
+   * An endpoint that is removed may finish its exchanges. But when its node has died, they are repeated or fail at
+   * once.
+   */
   #checkRemovedSoon(): void {
     const { world, upstream } = this.#options;
     this.#cancelCheck ??= world.clock.after(removedCheckMs, () => {
       this.#cancelCheck = undefined;
-      for (const [key, { endpoint, backend }] of this.#load) {
+      for (const { endpoint, backend } of this.#hosts.active()) {
         const { all, isHttp2 } = this.#endpointsOf(backend);
-        if (!all.some((each) => keyOf(each) === key)) void upstream.closeIfUnreachable({ ...endpoint, isHttp2 });
+        const isListed = all.some(({ address, port }) => address === endpoint.address && port === endpoint.port);
+        if (!isListed) void upstream.closeIfUnreachable({ ...endpoint, isHttp2 });
       }
     });
   }
-
-  #count(backend: RouteBackend, endpoint: Backend, change: 1 | -1): void {
-    const key = keyOf(endpoint);
-    const load = this.#load.get(key) ?? { backend, endpoint, count: 0 };
-    load.count += change;
-    if (load.count > 0) this.#load.set(key, load);
-    else this.#load.delete(key);
-    // The suspicion is over. Without this, addresses of old pods would stay.
-    if (change === 1 && (this.#suspects.get(key) ?? 0) < this.#options.world.clock.monotonicMs())
-      this.#suspects.delete(key);
-  }
 }
 
-const keyOf = ({ address, port }: Backend): string => `${address}:${port}`;
-
-/** 0 if the request does not say how long its body is. */
+/** Returns 0 if the request does not say how long its body is. */
 const announcedBytes = ({ headers }: RequestHead): number =>
   Number(headers.find(([name]) => name === "content-length")?.[1] ?? 0);
 
 /** What clients send under these names could be forged. */
-const ofProxy: ReadonlySet<string> = new Set([
+const forwardingHeaders: ReadonlySet<string> = new Set([
   "forwarded",
   "x-forwarded-for",
   "x-forwarded-host",
@@ -360,7 +338,7 @@ const ofProxy: ReadonlySet<string> = new Set([
 ]);
 
 function forwarded(head: RequestHead, { address, port, isSecure }: Client): RequestHead {
-  const headers: Header[] = head.headers.filter(([name]) => !ofProxy.has(name));
+  const headers: Header[] = head.headers.filter(([name]) => !forwardingHeaders.has(name));
   headers.push(
     ["x-forwarded-for", address],
     ["x-forwarded-host", head.authority],
@@ -372,7 +350,7 @@ function forwarded(head: RequestHead, { address, port, isSecure }: Client): Requ
 }
 
 /** The body of the request is read and dropped. */
-function answer(stream: ServerStream, { status, headers, body }: Answer): BodyEvents {
+function sendLocalReply(stream: ServerStream, { status, headers, body }: LocalReply): BodyEvents {
   const bytes = new TextEncoder().encode(body);
   const length: Header = ["content-length", String(bytes.length)];
   stream.respond({ status, headers: [...headers, length], hasBody: bytes.length > 0 });

@@ -1,4 +1,4 @@
-/** Copies of a request for other Services. The client notices nothing of them. */
+/** A mirror sends copies of requests to another Service. The client notices nothing of them. */
 import type { World } from "#lib/base/index.ts";
 import type { BodyEvents, BodyWriter, Header, RequestHead, Server } from "#lib/http/index.ts";
 import type { Upstream } from "./exchange.ts";
@@ -26,7 +26,10 @@ export function startCopy(head: RequestHead, { world, upstream, server }: CopyOp
   return writer;
 }
 
-/** Passes the body of a request on to its exchange and to the copies. A copy that is slower than the exchange ends early. */
+/**
+ * Passes the body of a request on to its exchange and to the copies. A copy that is slower than the exchange ends
+ * early.
+ */
 export function withCopies(exchange: BodyEvents, writers: readonly BodyWriter[]): BodyEvents {
   let copies = writers;
   return {

@@ -4,27 +4,27 @@ import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from
 import type { Backend } from "#node/proxy/index.ts";
 
 export interface RequestRecord {
-  /** As the client has sent it. */
+  /** This is the head as the client has sent it. */
   readonly head: RequestHead;
   readonly clientAddress: string;
-  /** Of the route, e.g. `Ingress shop/web`. Undefined: no route matches. */
+  /** The owner of the route is, for example, `Ingress shop/web`. It is undefined if no route matches. */
   readonly owner: string | undefined;
-  /** `namespace/name` of the Service, if its requests are measured. */
+  /** This is `namespace/name` of the Service, if its requests are measured. */
   readonly measured?: string | undefined;
-  /** The last one that was tried. */
+  /** This endpoint was tried last. */
   readonly endpoint: Backend | undefined;
-  /** 499, as with nginx: the client has gone before the response began. */
+  /** The status is 499, as in nginx, if the client has gone before the response began. */
   readonly status: number;
-  /** Of the bodies. */
+  /** The counts of bytes cover only the bodies. */
   readonly receivedBytes: number;
   readonly sentBytes: number;
-  /** From the head of the request to the end of the response. */
+  /** The duration runs from the head of the request to the end of the response. */
   readonly durationMs: number;
 }
 
 export interface Recording {
   readonly clock: Pick<Clock, "monotonicMs">;
-  /** Called once for each request, at its end. */
+  /** The stream calls this once, at the end of its request. */
   readonly onRecord: (record: RequestRecord) => void;
 }
 
@@ -39,7 +39,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
   receivedBytes = 0;
   sentBytes = 0;
   durationMs = 0;
-  /** Must be set before the first event. */
+  /** The handler must be set before the first event. */
   handler!: BodyEvents;
   readonly #stream: ServerStream;
   readonly #recording: Recording;
@@ -54,7 +54,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
     this.#startMs = recording.clock.monotonicMs();
   }
 
-  // --- To the client
+  // --- These methods write to the client.
 
   get isFull(): boolean {
     return this.#stream.isFull;
@@ -85,7 +85,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
     this.#stream.consume(count);
   }
 
-  // --- From the client
+  // --- The client causes these events.
 
   onData(bytes: Uint8Array): void {
     this.receivedBytes += bytes.length;

@@ -1,14 +1,14 @@
-/** What a request asks for, as routes see it. Pure. */
+/** These functions give the host and the path of a request as routes see them. */
 
-/** `a.example.com:8080` → `a.example.com`; `[::1]:80` → `[::1]`. */
+/** Removes the port: `a.example.com:8080` becomes `a.example.com`, and `[::1]:80` becomes `[::1]`. */
 export function hostOf(authority: string): string {
   const end = authority.indexOf(":", authority.lastIndexOf("]") + 1);
   return end < 0 ? authority : authority.slice(0, end);
 }
 
 /**
- * The path without query and escapes, with `..` resolved. Servers do the same: without it, `/public/..%2fadmin` would count
- * as a path below `/public`. Undefined: not valid.
+ * Returns the path without query and escapes, with `..` resolved. Servers do the same: without it, `/public/..%2fadmin`
+ * would count as a path below `/public`. The result is undefined if the path is not valid.
  */
 export function pathOf(target: string): string | undefined {
   const query = target.indexOf("?");

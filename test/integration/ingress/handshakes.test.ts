@@ -1,7 +1,7 @@
 /** Which certificate a client gets. This rests on callbacks that Bun does not document. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type ConnectionOptions } from "node:tls";
-import { type HttpServer, listenHttp, loadTlsContext } from "#lib/http/index.ts";
+import { type HttpServer, listenHttp, loadTlsContext } from "#lib/http/io.ts";
 import { createAuthority, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 
 const address = "127.0.0.1";

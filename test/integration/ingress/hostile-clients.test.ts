@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { ClientLimits } from "#lib/http/client-limits.ts";
-import { type HttpServer, listenHttp } from "#lib/http/index.ts";
+import { type HttpServer, listenHttp } from "#lib/http/io.ts";
 import { until } from "../../support/eventually.ts";
 
 const address = "127.0.0.1";
@@ -15,7 +15,7 @@ beforeAll(() => {
   server = listenHttp({
     hostname: address,
     port: 0,
-    patience: { headMs: 300, idleMs: 600, stalledMs: 600 },
+    timeouts: { requestHeadMs: 300, idleMs: 600, sendMs: 600 },
     onRequest: () => (head, stream) => {
       running++;
       const events = {

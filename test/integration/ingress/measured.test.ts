@@ -12,7 +12,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { ClientPool, listenHttp } from "#lib/http/index.ts";
+import { ConnectionPool, listenHttp } from "#lib/http/io.ts";
 import { IngressProxy, MeasuredServices } from "#node/ingress/index.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
@@ -36,7 +36,7 @@ async function start(spec: ServiceTrafficSpec) {
   });
   const bad = Bun.serve({ hostname: "127.0.0.2", port: 0, fetch: () => new Response("", { status: 500 }) });
   const defaultBackend = { service: { name: "web", port: { number: 80 } } };
-  const upstream = new ClientPool();
+  const upstream = new ConnectionPool();
   const ingress = new IngressProxy({
     world,
     upstream,

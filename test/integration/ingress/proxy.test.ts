@@ -11,7 +11,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ClientPool, type HttpServer, listenHttp } from "#lib/http/index.ts";
+import { ConnectionPool, type HttpServer, listenHttp } from "#lib/http/io.ts";
 import { IngressProxy } from "#node/ingress/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 
@@ -64,7 +64,7 @@ const servers: { close(): unknown }[] = [];
 let front: HttpServer;
 let url: string;
 let ingress: IngressProxy;
-const upstream = new ClientPool();
+const upstream = new ConnectionPool();
 
 beforeAll(async () => {
   const system = createSystemWorld({ level: "error" });

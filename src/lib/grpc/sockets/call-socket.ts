@@ -1,4 +1,4 @@
-/** Calls to plugins that listen on a Unix socket. */
+/** Calls plugins that listen on a Unix socket. */
 import type { World } from "#lib/base/index.ts";
 import type { ClientMethod } from "../client-connection.ts";
 import type { Init } from "../proto.ts";
@@ -11,7 +11,7 @@ export interface SocketCall {
 }
 
 /**
- * One call on a connection of its own, because such calls are rare and plugins are replaced. Rejects with an RpcError, or
+ * Each call has its own connection, because such calls are rare and plugins are replaced. Rejects with an RpcError, or
  * when no plugin listens.
  */
 export async function callSocket<Request, Response>(

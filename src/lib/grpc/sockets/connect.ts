@@ -1,4 +1,4 @@
-/** A gRPC client's connection over TCP, plain or with TLS, or over a Unix socket. */
+/** Opens a gRPC client's connection over TCP, plain or with TLS, or over a Unix socket. */
 import type { Socket, SocketHandler } from "bun";
 import { checkServerIdentity } from "node:tls";
 import type { PeerCertificate } from "node:tls";
@@ -10,7 +10,7 @@ import type { Init } from "../proto.ts";
 import type { RpcError } from "../status.ts";
 
 export interface ClientTls {
-  /** PEM. Absent: the authorities that the machine trusts. */
+  /** The values are in PEM. Without `ca`, the authorities of the machine are trusted. */
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
@@ -20,10 +20,10 @@ export interface ConnectOptions {
   readonly world: Pick<World, "clock">;
   readonly hostname: string;
   readonly port: number;
-  /** Path of a Unix socket to use. Host name and port then only appear in the requests. */
+  /** The client connects to this Unix socket. Host name and port then only appear in the requests. */
   readonly path?: string;
   readonly tls: ClientTls | undefined;
-  /** No new calls are possible. Called once, after the calls that fail with the connection. */
+  /** No new calls are possible. This event occurs once, after the calls that fail with the connection. */
   readonly onClosed: (reason: Error) => void;
 }
 
@@ -34,13 +34,15 @@ export interface GrpcConnection {
     request: Init<Request>,
     onDone: (error: RpcError | undefined, response: Response | undefined) => void,
   ): () => void;
-  /** Closes the connection when all its calls have ended. There must be no new calls. Idempotent. */
+  /**
+   * Closes the connection when all its calls have ended. There must be no new calls. A second `retire` does nothing.
+   */
   retire(): void;
-  /** Fails all calls. Idempotent. */
+  /** Fails all calls. A second `close` does nothing. */
   close(): void;
 }
 
-/** For connecting, TLS handshake included. */
+/** The timeout includes the TLS handshake. */
 export const connectTimeoutMs = 5_000;
 /** While there are calls, a ping is sent in this interval. The server must answer it within the same time. */
 const pingIntervalMs = 10_000;

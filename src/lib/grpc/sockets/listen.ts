@@ -1,4 +1,4 @@
-/** A gRPC server on a TCP port, plain or with TLS and client certificates, or on a Unix socket. */
+/** Accepts gRPC connections on a Unix socket or a TCP port, which is plain or has TLS with client certificates. */
 import type { Socket } from "bun";
 import { type ListenAddress, type Logger, reopenListener, tlsCiphers } from "#lib/base/index.ts";
 import { alpnList, SocketWriter } from "#lib/socket/io.ts";
@@ -8,11 +8,11 @@ import { RpcError } from "../status.ts";
 
 export interface GrpcServerOptions {
   readonly address: string;
-  /** 0 for any free one. */
+  /** With 0, the kernel chooses a free port. */
   readonly port: number;
-  /** Of a Unix socket to use instead of address and port. */
+  /** The server listens on this Unix socket instead of address and port. */
   readonly path?: string;
-  /** PEM. Clients need a certificate of `clientCa`. Undefined: plain TCP without authentication. */
+  /** The values are in PEM, and clients need a certificate of `clientCa`. Without them, there is no authentication. */
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;
   readonly methods: ReadonlyMap<string, Method>;
   readonly log: Logger;
@@ -22,16 +22,16 @@ export interface GrpcServer {
   readonly port: number;
   /** New connections use these certificates; existing ones are not affected. */
   reload(tls: GrpcServerOptions["tls"]): void;
-  /** Lets unary calls finish, ends streams, closes all connections. Idempotent. */
+  /** Lets unary calls finish, ends streams, and closes all connections. Further calls do nothing. */
   close(): Promise<void>;
 }
 
 /** Further connections are closed at once. */
 const connectionsMax = 10_000;
 const handshakeSeconds = 15;
-/** TCP keep-alive, to detect clients whose machine is gone. */
+/** TCP keep-alive detects clients whose machine is gone. */
 const keepAliveMs = 30_000;
-/** Time for open calls when the server closes. */
+/** Open calls have this long to finish when the server closes. */
 const closeMs = 3_000;
 /** A client has this long to read the last output and to close. */
 const lingerMs = 300;
@@ -40,7 +40,7 @@ interface Client {
   readonly connection: ServerConnection;
   readonly writer: SocketWriter;
   isSecure: boolean;
-  /** Data that arrived before Bun reported the handshake. */
+  /** These bytes arrived before Bun reported the handshake. */
   early: Uint8Array[];
   isPaused: boolean;
 }

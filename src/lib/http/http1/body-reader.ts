@@ -1,4 +1,4 @@
-/** The body of an HTTP/1.1 message, without its framing (RFC 9112 §6 and §7). */
+/** Reads the body of an HTTP/1.1 message and removes its framing (RFC 9112 §6 and §7). */
 import { HttpError } from "../message.ts";
 import type { Header } from "../http2/hpack.ts";
 import { type Framing, parseTrailers } from "./head.ts";
@@ -9,14 +9,14 @@ export interface BodyParts {
   onEnd(trailers: readonly Header[]): void;
 }
 
-/** A chunk's size in hexadecimal digits. Extensions are ignored. */
+/** The line has the size of a chunk in hexadecimal digits. Extensions are ignored. */
 const sizeLineBytesMax = 256;
 const sizeLine = /^([0-9a-fA-F]{1,13})[ \t]*(;[^\0-\x08\n-\x1f\x7f]*)?$/; // eslint-disable-line no-control-regex
 
 export class BodyReader {
   readonly #framing: Framing;
   readonly #limits: HeadLimits;
-  /** Of the body, or of the present chunk with its line end. */
+  /** This many bytes remain of the body, or of the present chunk with its line end. */
   #bytesLeft: number;
   #position: "size" | "chunk" | "trailers" = "size";
 
@@ -45,7 +45,7 @@ export class BodyReader {
     }
   }
 
-  /** Whether the end of the connection is the end of the body. */
+  /** If this is true, the end of the connection is the end of the body. */
   get endsWithConnection(): boolean {
     return this.#framing.type === "untilClose";
   }
@@ -108,7 +108,7 @@ export class BodyReader {
   }
 }
 
-/** Two for the empty line alone. */
+/** The length is two if there is only the empty line. */
 function trailersLength(bytes: Uint8Array, limits: HeadLimits): number | undefined {
   if (bytes.length < 2) return undefined;
   return bytes[0] === 13 && bytes[1] === 10 ? 2 : headLength(bytes, limits);

@@ -1,5 +1,5 @@
 /**
- * The client's end of an HTTP/1.1 connection, without I/O: one exchange at a time. After a complete exchange the
+ * The client's end of an HTTP/1.1 connection runs one exchange at a time, without I/O. After a complete exchange the
  * connection can carry the next one, unless the server says otherwise.
  */
 import { concatBytes } from "#lib/base/index.ts";
@@ -26,14 +26,14 @@ export interface Http1ClientOptions {
 
 const nothing = new Uint8Array(0);
 
-interface Exchange {
+interface ClientExchange {
   readonly method: string;
   readonly wantsUpgrade: boolean;
   readonly events: ResponseEvents;
   readonly request: BodyFormat;
   /** The request is complete. */
   hasSent: boolean;
-  /** Undefined before the head of the response. */
+  /** The reader is undefined before the head of the response. */
   body: BodyReader | undefined;
   isKept: boolean;
   isTunnel: boolean;
@@ -45,7 +45,7 @@ export class Http1ClientConnection implements ClientConnection {
   readonly #limits: HeadLimits;
   readonly #out = new OutputBuffer();
   #rest: Uint8Array = nothing;
-  #exchange: Exchange | undefined;
+  #exchange: ClientExchange | undefined;
   #unread = 0;
   #isOver = false;
 
@@ -75,7 +75,7 @@ export class Http1ClientConnection implements ClientConnection {
   }
 
   request(head: RequestHead, events: ResponseEvents): BodyWriter {
-    const exchange: Exchange = {
+    const exchange: ClientExchange = {
       method: head.method,
       events,
       request: formatRequest(this.#out, head),
@@ -134,7 +134,7 @@ export class Http1ClientConnection implements ClientConnection {
     });
   }
 
-  #readHead(exchange: Exchange, bytes: Uint8Array): number {
+  #readHead(exchange: ClientExchange, bytes: Uint8Array): number {
     const length = headLength(bytes, this.#limits);
     if (length === undefined) return 0;
     const { head, framing, isKept } = parseResponse(bytes.subarray(0, length), this.#limits, exchange.method);
@@ -150,13 +150,13 @@ export class Http1ClientConnection implements ClientConnection {
     return length;
   }
 
-  #received(exchange: Exchange, trailers: readonly Header[]): void {
+  #received(exchange: ClientExchange, trailers: readonly Header[]): void {
     this.#release(exchange);
     exchange.events.onEnd(trailers);
   }
 
   /** The response is complete. A request that is not cannot be ended any more, so its connection is not used again. */
-  #release(exchange: Exchange): void {
+  #release(exchange: ClientExchange): void {
     if (this.#exchange !== exchange) return;
     this.#exchange = undefined;
     this.#unread = 0;
@@ -180,7 +180,7 @@ export class Http1ClientConnection implements ClientConnection {
     return this.#out.length > queueBytesMax;
   }
 
-  #writerOf(exchange: Exchange): BodyWriter {
+  #writerOf(exchange: ClientExchange): BodyWriter {
     const isOpen = (): boolean => this.#exchange === exchange && !exchange.hasSent;
     const isFull = (): boolean => {
       exchange.wasFull ||= this.#isFull;

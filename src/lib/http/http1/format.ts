@@ -4,7 +4,7 @@ import type { OutputBuffer } from "./output-buffer.ts";
 
 type Body = { readonly type: "none" | "chunked" | "untilClose" } | { readonly type: "length"; bytesLeft: number };
 
-/** What follows a head. */
+/** Writes the body that follows a head. */
 export class BodyFormat {
   readonly #body: Body;
   #isKept: boolean;
@@ -14,7 +14,7 @@ export class BodyFormat {
     this.#isKept = isKept;
   }
 
-  /** Whether another message can follow. Known for certain after `end`. */
+  /** Another message can follow on the connection. The value is final after `end`. */
   get isKept(): boolean {
     return this.#isKept;
   }
@@ -41,7 +41,7 @@ export class BodyFormat {
 }
 
 export interface ResponseContext {
-  /** Of the client's version. */
+  /** The client speaks HTTP/1.0 or HTTP/1.1. */
   readonly minor: 0 | 1;
   readonly method: string;
   readonly isKept: boolean;
@@ -65,7 +65,7 @@ export function formatResponse(out: OutputBuffer, head: ResponseHead, context: R
   return new BodyFormat(body, isKept);
 }
 
-/** Methods whose requests usually have a body. A server may want to know that this one has none. */
+/** Requests with these methods usually have a body. A server may want to know that this one has none. */
 const withBody: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
 export function formatRequest(out: OutputBuffer, head: RequestHead): BodyFormat {
@@ -98,7 +98,7 @@ function linesOf(headers: readonly Header[]): string {
   return text;
 }
 
-/** Of the statuses that proxies and applications use. The phrase has no meaning to programs. */
+/** The table has the usual statuses. A reason phrase has no meaning to programs. */
 const reasons: Readonly<Record<number, string>> = {
   100: "Continue",
   101: "Switching Protocols",

@@ -1,6 +1,6 @@
 /**
- * Parses the heads of HTTP/1.1 messages (RFC 9112 §2 to §5) into their start line and fields. The parser refuses what two
- * programs could read in two ways: bare line feeds, spaces before a colon, and folded lines. Each function throws
+ * Parses the heads of HTTP/1.1 messages (RFC 9112 §2 to §5) into their start line and fields. The parser refuses what
+ * two programs could read in two ways: bare line feeds, spaces before a colon, and folded lines. Each function throws
  * HttpError. `head.ts` and `upgrade.ts` interpret the fields.
  */
 import { type Header, HttpError } from "../message.ts";

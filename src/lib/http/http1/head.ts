@@ -1,6 +1,7 @@
 /**
- * Interprets the heads of HTTP/1.1 messages (RFC 9112): the target, the framing of the body, and the hop-by-hop headers.
- * Repeated or contradicting lengths are refused, because requests could be smuggled past the rules of a proxy with them.
+ * Interprets the heads of HTTP/1.1 messages (RFC 9112): the target, the framing of the body, and the hop-by-hop
+ * headers. Repeated or contradicting lengths are refused, because requests could be smuggled past the rules of a proxy
+ * with them.
  */
 import { type Header, HttpError, type RequestHead, type ResponseHead } from "../message.ts";
 import { type HeadLimits, parseFieldSection, parseRequestHead, parseResponseHead } from "./head-parser.ts";
@@ -9,12 +10,12 @@ export type Framing =
   | { readonly type: "none" }
   | { readonly type: "length"; readonly length: number }
   | { readonly type: "chunked" }
-  /** Responses only. */
+  /** Only responses have this framing. */
   | { readonly type: "untilClose" };
 
 export interface ReceivedHead<Head> {
   readonly head: Head;
-  /** Of the sender's version: HTTP/1.0 or 1.1. */
+  /** The sender speaks HTTP/1.0 or HTTP/1.1. */
   readonly minor: 0 | 1;
   readonly framing: Framing;
   /** The connection can carry another exchange after this one. */
@@ -49,7 +50,7 @@ export function parseRequest(bytes: Uint8Array, limits: HeadLimits): ReceivedHea
   };
 }
 
-/** `method`: that of the request. */
+/** `method` is the method of the request. */
 export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: string): ReceivedHead<ResponseHead> {
   const { status, minor, fields: received } = parseResponseHead(bytes, limits);
   const fields = sortFields(received);
@@ -70,14 +71,14 @@ export function parseResponse(bytes: Uint8Array, limits: HeadLimits, method: str
   };
 }
 
-/** The fields behind the last chunk. */
+/** Parses the fields that follow the last chunk. */
 export function parseTrailers(bytes: Uint8Array, limits: HeadLimits): readonly Header[] {
   return bytes.length === 0 ? [] : sortFields(parseFieldSection(bytes, limits)).headers;
 }
 
 interface Fields {
   readonly headers: Header[];
-  /** Options of the header Connection, in lower case. */
+  /** The set has the options of the header Connection, in lower case. */
   readonly connection: ReadonlySet<string>;
   readonly upgrade: string | undefined;
   readonly expectsContinue: boolean;
@@ -87,8 +88,8 @@ interface Fields {
   readonly transferEncodings: readonly string[];
 }
 
-/** Headers that concern one connection only (RFC 9110 §7.6.1). */
-const ofConnection: ReadonlySet<string> = new Set([
+/** These headers concern one connection only (RFC 9110 §7.6.1). */
+const hopByHop: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
   "proxy-connection",
@@ -107,7 +108,7 @@ function sortFields(fields: readonly Header[]): Fields {
   const special = new Map<string, string[]>();
   for (const field of fields) {
     const name = field[0];
-    if (ofConnection.has(name)) special.set(name, [...(special.get(name) ?? []), field[1]]);
+    if (hopByHop.has(name)) special.set(name, [...(special.get(name) ?? []), field[1]]);
     else headers.push(field);
   }
   const lengths = headers.filter(([name]) => name === "content-length").map(([, value]) => value);
@@ -125,7 +126,7 @@ function sortFields(fields: readonly Header[]): Fields {
   };
 }
 
-/** Headers that `Connection: NAME` must not remove. */
+/** `Connection: NAME` must not remove these headers. */
 const optionsKept: ReadonlySet<string> = new Set(["content-length", "authorization", "cookie", "content-type"]);
 
 function optionsOf(values: readonly string[]): ReadonlySet<string> {
@@ -133,7 +134,9 @@ function optionsOf(values: readonly string[]): ReadonlySet<string> {
   return new Set(options.filter((option) => option !== "" && !optionsKept.has(option)));
 }
 
-/** With HTTP/2 in a tunnel, a client would get past the rules of a proxy, so this wish is ignored, as RFC 9113 allows. */
+/**
+ * With HTTP/2 in a tunnel, a client would get past the rules of a proxy, so this wish is ignored, as RFC 9113 allows.
+ */
 function upgradeOf({ upgrade = "" }: Fields): string | undefined {
   return /^[\w./-]+$/.test(upgrade) && !/^h2c?$/i.test(upgrade) ? upgrade : undefined;
 }
@@ -166,7 +169,7 @@ function parseTarget(uri: string, method: string): { readonly authority?: string
   return { authority, path: path.startsWith("/") ? path : `/${path}` };
 }
 
-/** A host name, an IPv4 or IPv6 address, with or without a port. Empty for HTTP/1.0. */
+/** An authority is a host name or an IP address, with or without a port. It may be empty with HTTP/1.0. */
 export function isAuthority(text: string): boolean {
   return text.length <= 300 && /^([a-z0-9_.-]*|\[[0-9a-f:.]+\])(:\d{1,5})?$/i.test(text);
 }

@@ -1,4 +1,4 @@
-/** Bytes that wait for the socket. */
+/** The buffer holds the bytes that wait for the socket. It starts with this size. */
 const bytesFirst = 16 * 1024;
 /** A larger buffer is given up when it is empty. */
 const bytesKept = 256 * 1024;

@@ -1,5 +1,5 @@
 /**
- * The server's end of an HTTP/1.1 connection, without I/O. Requests are served one after another: bytes that arrive
+ * The server's end of an HTTP/1.1 connection has no I/O. Requests are served one after another: bytes that arrive
  * before an exchange is over wait, and the socket is paused.
  *
  *   idle ──head──► exchange: request and response at the same time ──both complete──► idle
@@ -32,7 +32,7 @@ export interface Http1ServerOptions {
 
 const nothing = new Uint8Array(0);
 
-interface Exchange {
+interface ServerExchange {
   readonly request: ReceivedHead<RequestHead>;
   readonly body: BodyReader;
   events: BodyEvents;
@@ -49,9 +49,9 @@ export class Http1ServerConnection implements ServerConnection {
   readonly #options: Http1ServerOptions;
   readonly #limits: HeadLimits;
   readonly #out = new OutputBuffer();
-  /** Bytes that arrived too early, or that are the beginning of something. */
+  /** These bytes arrived too early, or are an incomplete head or chunk line. */
   #rest: Uint8Array = nothing;
-  #exchange: Exchange | undefined;
+  #exchange: ServerExchange | undefined;
   #unread = 0;
   #isClosing = false;
   #isOver = false;
@@ -140,7 +140,7 @@ export class Http1ServerConnection implements ServerConnection {
     if (length === undefined) return 0;
     const request = parseRequest(bytes.subarray(0, length), this.#limits);
     const { hasBody } = request.head;
-    const exchange: Exchange = {
+    const exchange: ServerExchange = {
       request,
       body: new BodyReader(request.framing, this.#limits),
       events: ignored,
@@ -156,7 +156,7 @@ export class Http1ServerConnection implements ServerConnection {
     return length;
   }
 
-  #readBody(exchange: Exchange, bytes: Uint8Array): number {
+  #readBody(exchange: ServerExchange, bytes: Uint8Array): number {
     return exchange.body.read(bytes, {
       onData: (data) => {
         this.#unread += data.length;
@@ -170,10 +170,10 @@ export class Http1ServerConnection implements ServerConnection {
   }
 
   /** The response is complete, so the next request may begin. */
-  #finish(exchange: Exchange): void {
+  #finish(exchange: ServerExchange): void {
     this.#exchange = undefined;
     this.#unread = 0;
-    // Without the end of the request, nobody knows where the next one begins.
+    // Without the end of the request, the server cannot know where the next one begins.
     this.#isOver ||= this.#isClosing || !exchange.hasReceived || !exchange.response!.isKept;
     this.#readRest();
   }
@@ -230,18 +230,18 @@ export class Http1ServerConnection implements ServerConnection {
     if (this.#exchange === undefined) this.#isOver = true;
   }
 
-  // --- Used by the stream of the present exchange.
+  // --- The stream of the present exchange calls these methods.
 
   get #isFull(): boolean {
     return this.#out.length > queueBytesMax;
   }
 
-  isFull(exchange: Exchange): boolean {
+  isFull(exchange: ServerExchange): boolean {
     exchange.wasFull ||= this.#isFull;
     return this.#isFull;
   }
 
-  respond(exchange: Exchange, head: ResponseHead): void {
+  respond(exchange: ServerExchange, head: ResponseHead): void {
     if (this.#exchange !== exchange || exchange.response !== undefined) return;
     const { request } = exchange;
     const isKept = request.isKept && exchange.hasReceived && !this.#isClosing;
@@ -257,13 +257,13 @@ export class Http1ServerConnection implements ServerConnection {
     this.#changed();
   }
 
-  write(exchange: Exchange, bytes: Uint8Array): void {
+  write(exchange: ServerExchange, bytes: Uint8Array): void {
     if (this.#exchange !== exchange || exchange.hasAnswered) return;
     exchange.response!.write(this.#out, bytes);
     this.#changed();
   }
 
-  end(exchange: Exchange, trailers: readonly Header[]): void {
+  end(exchange: ServerExchange, trailers: readonly Header[]): void {
     if (this.#exchange !== exchange || exchange.hasAnswered) return;
     exchange.response!.end(this.#out, trailers);
     exchange.hasAnswered = true;
@@ -271,7 +271,7 @@ export class Http1ServerConnection implements ServerConnection {
     this.#changed();
   }
 
-  abort(exchange: Exchange): void {
+  abort(exchange: ServerExchange): void {
     if (this.#exchange !== exchange) return;
     exchange.events = ignored;
     this.#exchange = undefined;
@@ -279,7 +279,7 @@ export class Http1ServerConnection implements ServerConnection {
     this.#changed();
   }
 
-  consume(exchange: Exchange, count: number): void {
+  consume(exchange: ServerExchange, count: number): void {
     if (this.#exchange !== exchange) return;
     const wasPaused = this.isPaused;
     this.#unread -= count;
@@ -300,9 +300,9 @@ const ignored: BodyEvents = {
 
 class Stream implements ServerStream {
   readonly #connection: Http1ServerConnection;
-  readonly #exchange: Exchange;
+  readonly #exchange: ServerExchange;
 
-  constructor(connection: Http1ServerConnection, exchange: Exchange) {
+  constructor(connection: Http1ServerConnection, exchange: ServerExchange) {
     this.#connection = connection;
     this.#exchange = exchange;
   }

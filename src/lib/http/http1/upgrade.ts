@@ -1,6 +1,6 @@
 /**
- * The heads of an upgrade (RFC 9110 §7.8), for code that owns a socket and continues with another protocol on it. Unlike
- * the heads of `head.ts`, these keep their hop-by-hop headers.
+ * The heads of an upgrade (RFC 9110 §7.8), for code that owns a socket and continues with another protocol on it.
+ * Unlike the heads of `head.ts`, these keep their hop-by-hop headers.
  */
 import { type Header, HttpError } from "../message.ts";
 import { headLength, type HeadLimits, parseRequestHead, parseResponseHead } from "./head-parser.ts";

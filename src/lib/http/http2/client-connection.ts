@@ -1,4 +1,4 @@
-/** The client's end of an HTTP/2 connection: many exchanges at a time. */
+/** The client's end of an HTTP/2 connection runs many exchanges at a time. */
 import {
   type BodyWriter,
   type ClientConnection,
@@ -17,7 +17,7 @@ export interface Http2ClientOptions {
   readonly scheme: "http" | "https";
 }
 
-interface Exchange {
+interface ClientExchange {
   readonly events: ResponseEvents;
   hasResponse: boolean;
 }
@@ -25,7 +25,7 @@ interface Exchange {
 export class Http2ClientConnection implements ClientConnection {
   readonly #options: Http2ClientOptions;
   readonly #http2: Http2Connection;
-  readonly #exchanges = new Map<number, Exchange>();
+  readonly #exchanges = new Map<number, ClientExchange>();
   #isGoingAway = false;
 
   constructor(options: Http2ClientOptions) {
@@ -143,7 +143,7 @@ export class Http2ClientConnection implements ClientConnection {
     exchange.events.onEnd([]);
   }
 
-  #take(stream: number): Exchange | undefined {
+  #take(stream: number): ClientExchange | undefined {
     const exchange = this.#exchanges.get(stream);
     this.#exchanges.delete(stream);
     return exchange;

@@ -1,5 +1,5 @@
 /**
- * One end of an HTTP/2 connection (RFC 9113), without I/O, clock and promises: `receive` takes the bytes that came from
+ * One end of an HTTP/2 connection (RFC 9113) needs no I/O, clock or promises: `receive` takes the bytes that came from
  * the socket and calls the events; `output` holds the bytes to send.
  *
  *   stream:  open ──our end──► halfClosedLocal ──their end──► closed        any ──reset, connection error──► closed
@@ -8,7 +8,7 @@
  * Both directions have flow control. Received bytes count against the window until `consume` is called. Sent bytes wait
  * in their stream while its window, the window of the connection or the socket is full; then the streams send in turn.
  *
- * Limits for the memory that the other end can make this end use: `streamsMax` for streams, the windows for their data,
+ * These limits bound the memory that the peer can make this end use: `streamsMax` for streams, the windows for their data,
  * limits for header blocks and lists, and `outputBytesMax` for answers to pings and settings. Beyond that the
  * connection ends.
  */
@@ -31,7 +31,7 @@ import { type Http2Limits, http2LimitsDefault } from "./limits.ts";
 import { SendQueue } from "./send-queue.ts";
 
 export interface Http2Events {
-  /** A request, an answer, or trailers. */
+  /** The headers are a request, a response, or trailers. */
   onHeaders(stream: number, headers: readonly Header[], isEnd: boolean): void;
   /** `bytes` is valid during the call only. They count against the window until `consume`. */
   onData(stream: number, bytes: Uint8Array, isEnd: boolean): void;
@@ -42,7 +42,7 @@ export interface Http2Events {
   /** The other end accepts no new streams. */
   onGoAway(): void;
   onPong(): void;
-  /** The last event. All open streams are closed, without an event for each. */
+  /** This is the last event. All open streams are closed, without an event for each. */
   onError(error: Http2Error): void;
 }
 
@@ -50,12 +50,12 @@ interface Stream {
   readonly id: number;
   sendWindow: number;
   receiveWindow: number;
-  /** Bytes that were received and not consumed. */
+  /** These bytes were received and not consumed. */
   held: number;
-  /** Bytes that were consumed and not yet added to the window of the other end. */
+  /** These bytes were consumed and not yet added to the window of the other end. */
   credit: number;
   readonly queue: SendQueue;
-  /** How the stream ends when the queue is empty: after the data, or with trailers. */
+  /** The stream ends in this way when the queue is empty: after the data, or with trailers. */
   ending: "data" | readonly Header[] | undefined;
   hasConstantEnding: boolean;
   isLocalEnded: boolean;
@@ -71,7 +71,7 @@ export class Http2Connection {
   readonly #out = new FrameWriter();
   readonly #headerWriter = new HeaderBlockWriter(this.#out);
   readonly #streams = new Map<number, Stream>();
-  /** Streams whose data waits for a window or the socket. */
+  /** The data of these streams waits for a window or the socket. */
   readonly #waiting = new Set<Stream>();
   #hasSettings = false;
   #lastTheirs = 0;
@@ -108,7 +108,7 @@ export class Http2Connection {
     this.#windowUpdate(0, connectionWindowBytes - windowDefault);
   }
 
-  /** Bytes for the socket. Call `sent` with the number of bytes that the socket has taken. */
+  /** These bytes wait for the socket. The owner calls `sent` with the number of bytes that the socket has taken. */
   get output(): Uint8Array {
     return this.#out.view();
   }
@@ -121,7 +121,7 @@ export class Http2Connection {
     return this.#streams.size;
   }
 
-  /** Whether `open` may be called. */
+  /** `open` may be called only while this is true. */
   get canOpen(): boolean {
     return !this.#isGoingAway && this.#error === undefined && this.#streams.size < this.#peerStreamsMax;
   }
@@ -135,21 +135,21 @@ export class Http2Connection {
     if (this.#waiting.size > 0 && this.#out.length < this.#limits.outputBytesHigh) this.#pumpAll();
   }
 
-  /** Bytes of all streams that wait, with `output`. */
+  /** This counts the waiting bytes of all streams and of `output`. */
   get unsentBytes(): number {
     let bytes = this.#out.length;
     for (const { queue } of this.#waiting) bytes += queue.length;
     return bytes;
   }
 
-  /** Bytes of a stream that wait for a window or for the socket. */
+  /** Returns how many bytes of a stream wait for a window or for the socket. */
   queuedBytes(stream: number): number {
     return this.#streams.get(stream)?.queue.length ?? 0;
   }
 
   // --- Sending. These do nothing on a stream that is closed, or that this end has ended.
 
-  /** Opens a stream. `constant`: the same array is passed each time, so its encoded form is kept. */
+  /** Opens a stream. With `constant`, the same array is passed each time, so its encoded form is kept. */
   open(headers: readonly Header[], constant = false): number {
     const id = this.#nextOurs;
     this.#nextOurs += 2;
@@ -168,7 +168,7 @@ export class Http2Connection {
     const state = this.#streams.get(stream);
     if (state === undefined || state.isLocalEnded || state.ending !== undefined) return;
     const { length } = bytes;
-    // Fast path for most calls: all data fits into one frame, which also ends the stream.
+    // In most calls, all data fits into one frame, which also ends the stream.
     if (
       isEnd &&
       state.queue.length === 0 &&
@@ -285,7 +285,7 @@ export class Http2Connection {
       case frameTypes.pushPromise:
         throw new Http2Error(errorCodes.protocolError, "server push is not enabled");
       default:
-        // PRIORITY and what later versions may add.
+        // PRIORITY and frames of unknown types are ignored.
         break;
     }
   }

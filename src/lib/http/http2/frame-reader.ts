@@ -7,7 +7,7 @@ export type OnFrame = (type: number, flagBits: number, stream: number, payload: 
 
 export class FrameReader {
   readonly #onFrame: OnFrame;
-  /** The beginning of a frame that is not complete. */
+  /** These bytes begin a frame that is not complete. */
   #rest = nothing;
   #prefaceBytesLeft: number;
 

@@ -1,4 +1,4 @@
-/** HTTP/2's frames (RFC 9113 §4, §6) as bytes. */
+/** This file writes the frames of HTTP/2 (RFC 9113 §4, §6) as bytes. */
 
 export const frameTypes = {
   data: 0,
@@ -26,7 +26,7 @@ export const settingIds = {
 
 export const preface = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const frameHeadBytes = 9;
-/** Valid until the settings of the other end arrive. */
+/** This size applies until the settings of the other end arrive. */
 export const frameSizeDefault = 16_384;
 export const windowDefault = 65_535;
 export const windowMax = 2 ** 31 - 1;
@@ -40,13 +40,13 @@ interface DataPart {
 
 /** Collects frames for the socket. The result of `view` is valid until the next write. */
 export class FrameWriter {
-  /** Enough most of the time. When it is full, a large buffer is used until everything has been sent. */
+  /** This buffer is enough most of the time. When it is full, a large buffer is used until everything has been sent. */
   readonly #small = new Uint8Array(16_384);
   #bytes = this.#small;
   #from = 0;
   #to = 0;
   /**
-   * The stream whose data can be added to the last frame, and where that frame begins; 0: the frame must not change.
+   * Data of this stream can be added to the last frame. With 0, that frame must not change.
    */
   #growingStream = 0;
   #growing = 0;
@@ -109,7 +109,7 @@ export class FrameWriter {
     this.#growingStream = 0;
   }
 
-  /** A frame of 32-bit numbers: RST_STREAM, WINDOW_UPDATE, GOAWAY. */
+  /** Writes a frame of 32-bit numbers: RST_STREAM, WINDOW_UPDATE, GOAWAY. */
   numbers(type: number, stream: number, ...numbers: readonly number[]): void {
     this.#head(type, 0, stream, numbers.length * 4);
     for (const number of numbers) this.#uint32(number);
@@ -169,7 +169,7 @@ export class FrameWriter {
   }
 }
 
-/** Twice the output at which the streams of a connection have to wait. */
+/** This is twice the output at which the streams of a connection have to wait. */
 const largeBytes = 512 * 1024;
 /** Allocating a buffer takes as long as filling it, so this many are kept for reuse. */
 const sparesMax = 16;

@@ -1,5 +1,5 @@
 /**
- * Header blocks (RFC 9113 §4.3): a HEADERS frame, followed by CONTINUATION frames when the block is larger than a
+ * A header block (RFC 9113 §4.3) is a HEADERS frame, followed by CONTINUATION frames when the block is larger than a
  * frame.
  */
 import { concatBytes } from "#lib/base/index.ts";
@@ -36,7 +36,7 @@ export class HeaderBlockReader {
     return this.#block !== undefined;
   }
 
-  /** The payload of a HEADERS frame, without padding. Returns the headers when the block is complete. */
+  /** Takes the payload of a HEADERS frame, without padding. Returns the headers when the block is complete. */
   begin(stream: number, flagBits: number, payload: Uint8Array): ReceivedHeaders | undefined {
     this.#block = { stream, isEnd: (flagBits & flags.endStream) !== 0, parts: [], size: 0 };
     return this.#add(this.#block, flagBits, payload);
@@ -68,14 +68,14 @@ export interface HeaderOptions {
   readonly isEnd: boolean;
   /** The same array is sent again and again; its encoded block is kept. */
   readonly isConstant: boolean;
-  /** Largest frame that the other end accepts. */
+  /** The peer accepts frames up to this size. */
   readonly frameSize: number;
 }
 
 export class HeaderBlockWriter {
   readonly #out: FrameWriter;
   readonly #encoder = new HpackEncoder();
-  /** Encoded blocks of constant headers. */
+  /** The map keeps the encoded blocks of constant headers. */
   readonly #blocks = new Map<readonly Header[], { readonly generation: number; readonly block: Uint8Array }>();
 
   constructor(out: FrameWriter) {

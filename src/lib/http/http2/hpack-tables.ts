@@ -1,4 +1,4 @@
-/** The two constant tables of HPACK (RFC 7541, appendices A and B). */
+/** HPACK has two constant tables (RFC 7541, appendices A and B). */
 
 export type Header = readonly [name: string, value: string];
 
@@ -67,7 +67,10 @@ export const staticTable: readonly Header[] = [
   ["www-authenticate", ""],
 ];
 
-/** Bits of each byte's code. The code is canonical, so the lengths say it all: shorter first, then by byte. */
+/**
+ * The list has the number of bits in each byte's code. The code is canonical, so the lengths say it all: shorter first,
+ * then by byte.
+ */
 const codeLengths: readonly number[] = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
   28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15, 6, 12, 10,
@@ -82,7 +85,7 @@ const codeLengths: readonly number[] = [
 const endOfString = 256;
 const endOfStringLength = 30;
 
-/** A node of the code's tree: [at 0, at 1]; a number is a leaf. */
+/** A node of the code's tree has one child for the bit 0 and one for the bit 1. A number is a leaf. */
 export type HuffmanNode = [HuffmanNode | number | undefined, HuffmanNode | number | undefined];
 
 export function buildHuffmanTree(): HuffmanNode {

@@ -1,6 +1,6 @@
 /**
- * HPACK (RFC 7541): header blocks as bytes. The decoder is complete. The encoder has no Huffman code, because gRPC
- * sends few and short fields, mostly the same ones.
+ * HPACK (RFC 7541) encodes header blocks as bytes. The decoder is complete. The encoder has no Huffman code, because
+ * gRPC sends few and short fields, mostly the same ones.
  */
 import { buildHuffmanTree, endOfString, staticTable } from "./hpack-tables.ts";
 import type { Header, HuffmanNode } from "./hpack-tables.ts";
@@ -11,24 +11,24 @@ export class HpackError extends Error {
   override readonly name = "HpackError";
 }
 
-/** Size of the dynamic table without a setting. */
+/** The dynamic table has this size unless a setting changes it. */
 export const tableBytesDefault = 4_096;
-/** What RFC 7541 §4.1 adds to each entry's length. */
+/** RFC 7541 §4.1 adds this to each entry's length. */
 const entryOverhead = 32;
 const tableSizeZero = 0x20;
 const staticIndexes = new Map(staticTable.map((header, i) => [header.join("\0"), i + 1]));
 const staticNames = new Map(staticTable.map(([name], i) => [name, i + 1] as const).reverse());
 
 export interface HpackLimits {
-  /** Largest dynamic table that the encoder of the other end may use. */
+  /** The peer's encoder may use a dynamic table up to this size. */
   readonly tableBytesMax: number;
-  /** Largest list of headers, counted as RFC 9113 §6.5.2 does. */
+  /** A list of headers may have this size, counted as RFC 9113 §6.5.2 does. */
   readonly listBytesMax: number;
 }
 
 export class HpackDecoder {
   readonly #limits: HpackLimits;
-  /** Newest first. */
+  /** The newest entry comes first. */
   readonly #table: Header[] = [];
   #tableBytes = 0;
   #capacity: number;
@@ -100,7 +100,7 @@ function sizeOf([name, value]: Header): number {
  * ASCII: the caller percent-encodes other characters.
  */
 export class HpackEncoder {
-  /** By field in the dynamic table of the other end: the number of fields that were inserted before it. */
+  /** For each field in the peer's dynamic table, the map has the number of fields that were inserted before it. */
   readonly #indexed = new Map<string, number>();
   #inserted = 0;
   #bytes = 0;
@@ -195,7 +195,7 @@ function latin1(bytes: Uint8Array, from: number, to: number): string {
   return text;
 }
 
-/** Built when the first Huffman-coded string arrives. */
+/** The tree is built when the first Huffman-coded string arrives. */
 let huffmanTree: HuffmanNode | undefined;
 
 function decodeHuffman(bytes: Uint8Array, from: number, to: number): string {

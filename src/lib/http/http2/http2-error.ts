@@ -9,7 +9,7 @@ export class Http2Error extends Error {
   }
 }
 
-/** RFC 9113 §7. */
+/** RFC 9113 §7 defines these codes. */
 export const errorCodes = {
   noError: 0,
   protocolError: 1,

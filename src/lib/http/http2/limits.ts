@@ -1,4 +1,4 @@
-/** What the other end of an HTTP/2 connection can make this end use. */
+/** These limits bound what the peer of an HTTP/2 connection can make this end use. */
 
 export interface Http2Limits {
   readonly streamsMax: number;
@@ -9,7 +9,10 @@ export interface Http2Limits {
   /** While `output` holds this much, data stays in the streams. */
   readonly outputBytesHigh: number;
   readonly outputBytesMax: number;
-  /** PING and SETTINGS in one call of `receive`. Each needs an answer, and a sound peer waits for it. */
+  /**
+   * One call of `receive` may bring this many PING and SETTINGS frames. Each needs an answer, and a sound peer waits
+   * for it.
+   */
   readonly questionsMax: number;
 }
 

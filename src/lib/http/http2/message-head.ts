@@ -1,8 +1,8 @@
-/** Heads of HTTP/2 messages: lists of headers, in which pseudo-headers come first (RFC 9113 §8.3). Pure. */
+/** The head of an HTTP/2 message is a list of headers in which pseudo-headers come first (RFC 9113 §8.3). */
 import { isAuthority } from "../http1/head.ts";
 import { type Header, HttpError, type RequestHead, type ResponseHead } from "../message.ts";
 
-/** Headers that HTTP/2 does not have. HTTP/1.1 would understand them as instructions. */
+/** HTTP/2 does not have these headers. HTTP/1.1 would understand them as instructions. */
 const forbidden: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -46,7 +46,7 @@ export function requestOf(received: readonly Header[], hasBody: boolean): Reques
   return { method, authority, target, headers, hasBody };
 }
 
-/** The value of Content-Length. Throws HttpError if there are several, or if it is no number. */
+/** Returns the value of Content-Length. Throws HttpError if there are several, or if it is no number. */
 export function lengthOf(headers: readonly Header[]): number | undefined {
   const [first, second] = headers.filter(([name]) => name === "content-length");
   if (first === undefined) return undefined;
@@ -54,7 +54,7 @@ export function lengthOf(headers: readonly Header[]): number | undefined {
   return Number(first[1]);
 }
 
-/** Whether the fields can be passed on as lines of HTTP/1.1. HPACK itself allows any bytes, also line breaks. */
+/** Checks that the fields can be passed on as lines of HTTP/1.1. HPACK itself allows any bytes, also line breaks. */
 export const areValidFields = (fields: readonly Header[]): boolean =>
   fields.every(([name, value]) => isName(name) && !controls.test(value));
 

@@ -1,4 +1,7 @@
-/** Bytes to send, in the chunks in which they were added. Chunks are not copied, so one chunk can be in many queues. */
+/**
+ * The queue holds bytes in the chunks in which they were added. Chunks are not copied, so one chunk can be in many
+ * queues.
+ */
 export class SendQueue {
   #chunks: (Uint8Array | undefined)[] = [];
   #first = 0;
@@ -9,12 +12,12 @@ export class SendQueue {
     return this.#length;
   }
 
-  /** The first chunk. The queue must not be empty. */
+  /** This is the first chunk. The queue must not be empty. */
   get chunk(): Uint8Array {
     return this.#chunks[this.#first]!;
   }
 
-  /** Where the unsent part of the first chunk begins. */
+  /** The unsent part of the first chunk begins here. */
   get at(): number {
     return this.#at;
   }

@@ -1,4 +1,4 @@
-/** The server's end of an HTTP/2 connection: each stream is one exchange. */
+/** At the server's end of an HTTP/2 connection, each stream is one exchange. */
 import { type BodyEvents, type Header, HttpError, type OnRequest, type ServerConnection } from "../message.ts";
 import { Http2Connection } from "./connection.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
@@ -19,19 +19,19 @@ const limitsDefault: Partial<Http2Limits> = {
   outputBytesMax: 2 * 1024 * 1024,
   questionsMax: 100,
 };
-/** A client that cancels more requests than it lets finish, and at least so many, only makes work. */
+/** A client that cancels more requests than it lets finish, and at least this many, only makes work. */
 const cancelledMax = 200;
 
-interface Exchange {
+interface ServerExchange {
   readonly events: BodyEvents;
-  /** Of the body, by its Content-Length. Undefined: the request has none. */
+  /** This many bytes of the body remain. The count is undefined without a Content-Length. */
   bytesLeft: number | undefined;
 }
 
 export class Http2ServerConnection implements ServerConnection {
   readonly #options: Http2ServerOptions;
   readonly #http2: Http2Connection;
-  readonly #exchanges = new Map<number, Exchange>();
+  readonly #exchanges = new Map<number, ServerExchange>();
   #cancelled = 0;
   #finished = 0;
   #isShutDown = false;

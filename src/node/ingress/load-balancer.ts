@@ -1,14 +1,14 @@
-/** Which endpoint serves a request. Pure, but for the random numbers that it is given. */
+/** These functions choose the endpoint that serves a request. */
 import type { Backend } from "#node/proxy/index.ts";
 
 export interface ChoiceOptions {
-  /** Requests that an endpoint is working on. */
+  /** Returns the number of active requests of an endpoint. */
   readonly load: (endpoint: Backend) => number;
-  /** From 0 to 1. */
+  /** Returns a number from 0 to 1. */
   readonly random: () => number;
 }
 
-/** Of two random endpoints the one with less to do: almost as even as the best of all, and as fast as a random one. */
+/** Returns the less loaded of two random endpoints, as Envoy's least-request balancer does. */
 export function chooseEndpoint(endpoints: readonly Backend[], { load, random }: ChoiceOptions): Backend | undefined {
   const { length } = endpoints;
   if (length < 2) return endpoints[0];
@@ -20,8 +20,8 @@ export function chooseEndpoint(endpoints: readonly Backend[], { load, random }: 
 }
 
 /**
- * For Services with `sessionAffinity: ClientIP`. Each pair of client and endpoint has a rank, and the highest wins: when an
- * endpoint comes or goes, only its own clients move. All nodes choose alike.
+ * Services with `sessionAffinity: ClientIP` use rendezvous hashing. Each pair of client and endpoint has a rank, and
+ * the highest wins: when an endpoint comes or goes, only its own clients move. All nodes choose alike.
  */
 export function chooseForClient(endpoints: readonly Backend[], client: string): Backend | undefined {
   let best: Backend | undefined;
@@ -36,10 +36,10 @@ export function chooseForClient(endpoints: readonly Backend[], client: string): 
   return best;
 }
 
-/** From 0 to 1, always the same for one client. */
+/** Returns a number from 0 to 1 that is always the same for one client. */
 export const fractionOf = (client: string): number => hash(client) / 2 ** 32;
 
-/** FNV-1a, with a last mixing step. */
+/** The hash is FNV-1a with a last mixing step. */
 function hash(text: string): number {
   let value = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);

@@ -1,18 +1,18 @@
-/** What the proxy answers itself. Pure. */
+/** A local reply is a response that the proxy makes itself: a redirect or an error page. */
 import type { Header, RequestHead } from "#lib/http/index.ts";
 
-export interface Answer {
+export interface LocalReply {
   readonly status: number;
   readonly headers: readonly Header[];
   readonly body: string;
 }
 
-export function redirectToTls({ authority, target }: RequestHead): Answer {
+export function redirectToTls({ authority, target }: RequestHead): LocalReply {
   const location = `https://${authority.replace(/:\d+$/, "")}${target}`;
   return { status: 308, headers: [["location", location]], body: "" };
 }
 
-export function notFound(head: RequestHead, { host, path, isKnownHost }: NotFound): Answer {
+export function notFound(head: RequestHead, { host, path, isKnownHost }: NotFound): LocalReply {
   const what = isKnownHost ? `the path ${path} of the host ${host}` : `the host ${host} (path ${path})`;
   return page(head, 404, "Nothing here", `This cluster has no rule for ${what}.`, `${host}${path}`);
 }
@@ -37,12 +37,12 @@ const titles = {
 
 export type FailureStatus = keyof typeof titles;
 
-export function failure(head: RequestHead, status: FailureStatus, message: string): Answer {
+export function failure(head: RequestHead, status: FailureStatus, message: string): LocalReply {
   return page(head, status, titles[status], message, head.authority);
 }
 
-/** HTML for browsers, one line for other programs. */
-function page({ headers }: RequestHead, status: number, title: string, message: string, subject: string): Answer {
+/** Browsers get HTML, and other programs get one line. */
+function page({ headers }: RequestHead, status: number, title: string, message: string, subject: string): LocalReply {
   const wantsHtml = headers.some(([name, value]) => name === "accept" && value.includes("text/html"));
   const text = `${title}: ${message}\n`;
   const html = [

@@ -1,0 +1,1 @@
+export { acceptConnections } from "./listener.ts";
