@@ -1,13 +1,14 @@
 /**
  * The embedded runtime alone: `bun bench/runtime.ts [-o json]`. Needs root. Compiles a binary with the entry points of
- * the runtime. Also measures crun if its Debian package is available.
+ * the runtime. Also measures crun from Debian.
  */
 import { mkdtempSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { quantile, round } from "#lab/bench/figures.ts";
 import { containerConfig, finish, followUntil, sandboxConfig } from "#test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
-import { createBusyboxRoot, findProgram } from "#test/conformance/runtime/packages.ts";
+import { cachedTool, debianArchitecture, ensureTool } from "#scripts/tools.ts";
+import { createBusyboxRoot } from "#test/conformance/runtime/packages.ts";
 import { pssKilobytes } from "./support/agent.ts";
 
 const serialPods = 40;
@@ -27,8 +28,8 @@ process.exit(0);
 
 async function measure(): Promise<Record<string, number>> {
   const binary = compile();
+  await Promise.all([ensureTool("busybox"), ensureTool("crun")]);
   const harness = await createEmbeddedHarness({ agentCommand: [binary] });
-  if (!harness) throw new Error("busybox is needed");
   const { runtime, directory } = harness;
   const context = { runtime, directory, image: testImage, dispose: () => harness.dispose() };
   try {
@@ -138,15 +139,12 @@ function helperKilobytes(directory: string): { readonly shim: number; readonly o
  * hierarchies.
  */
 function crun(): Record<string, number> {
-  const program = findProgram({ name: "crun", package: "crun", path: "usr/bin/crun" });
-  const library = findProgram({
-    name: "libyajl.so.2",
-    package: "libyajl2",
-    path: `usr/lib/${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu/libyajl.so.2`,
-  });
+  const program = cachedTool("crun")!;
   const tar = createBusyboxRoot(scratch);
-  if (!program || !tar) return {};
-  const env = { PATH: process.env["PATH"] ?? "", ...(library ? { LD_LIBRARY_PATH: dirname(library) } : {}) };
+  const env = {
+    PATH: process.env["PATH"] ?? "",
+    LD_LIBRARY_PATH: join(dirname(program), "../lib", debianArchitecture),
+  };
   const bundle = join(scratch, "bundle");
   mkdirSync(join(bundle, "rootfs"), { recursive: true });
   Bun.spawnSync(["tar", "-xf", tar, "-C", join(bundle, "rootfs")]);

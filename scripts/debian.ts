@@ -12,6 +12,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { run } from "./run.ts";
 
@@ -25,47 +26,30 @@ export interface DebianRequest {
   readonly into: string;
 }
 
+const noMirror = "the apt configuration of this machine names no Debian mirror";
+
+/** Why this machine cannot download Debian packages, or undefined. */
+export const debianObstacle = (): string | undefined => (debianSources(undefined) ? undefined : noMirror);
+
 /** Resolves with the folder; rejects with the output of apt. */
 export async function unpackDebianPackages(request: DebianRequest): Promise<string> {
   if (existsSync(request.into)) return request.into;
+  const apt = await aptFor(request.suite);
   mkdirSync(dirname(request.into), { recursive: true });
   // Another process may do the same.
   const work = mkdtempSync(`${request.into}.part-`);
-  for (const folder of ["lists/partial", "cache/archives/partial", "debs", "root"]) {
-    mkdirSync(join(work, folder), { recursive: true });
-  }
-  writeFileSync(join(work, "list.sources"), debianSources(request.suite));
-  writeFileSync(join(work, "status"), ""); // otherwise a newer package installed from elsewhere would win
-  const apt = [
-    "-o",
-    `Dir::State::status=${work}/status`,
-    "-o",
-    `Dir::Etc::sourcelist=${work}/list.sources`,
-    "-o",
-    "Dir::Etc::sourceparts=-",
-    "-o",
-    `Dir::State::lists=${work}/lists`,
-    "-o",
-    `Dir::Cache=${work}/cache`,
-    "-o",
-    "APT::Get::List-Cleanup=0",
-    "-o",
-    "APT::Sandbox::User=root",
-    "-o",
-    "Acquire::Languages=none",
-    "-o",
-    "Acquire::Retries=3",
-    "-q",
-  ];
-  await must(["apt-get", ...apt, "update"], work);
-  const download = request.withDependencies
-    ? ["-o", `Dir::Cache::archives=${work}/debs`, "install", "-y", "--download-only", "--no-install-recommends"]
-    : ["download"];
-  await must(["apt-get", ...apt, ...download, ...request.packages], join(work, "debs"));
-  for (const deb of readdirSync(join(work, "debs")).filter((name) => name.endsWith(".deb")))
-    await must(["dpkg", "-x", join(work, "debs", deb), join(work, "root")], work);
   try {
-    renameSync(join(work, "root"), request.into);
+    const debs = join(work, "debs");
+    const root = join(work, "root");
+    for (const folder of [debs, root]) mkdirSync(folder);
+    const download = request.withDependencies
+      ? ["-o", `Dir::Cache::archives=${debs}`, "install", "-y", "--download-only", "--no-install-recommends"]
+      : ["download"];
+    await must([...apt, ...download, ...request.packages], debs);
+    for (const deb of readdirSync(debs).filter((name) => name.endsWith(".deb"))) {
+      await must(["dpkg", "-x", join(debs, deb), root], work);
+    }
+    renameSync(root, request.into);
   } catch (error) {
     if (!existsSync(request.into)) throw error;
   } finally {
@@ -74,8 +58,43 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
   return request.into;
 }
 
+const aptCommands = new Map<string | undefined, Promise<readonly string[]>>();
+
+/** The command `apt-get` with package lists of its own. The lists of a suite are downloaded once for each process. */
+function aptFor(suite: string | undefined): Promise<readonly string[]> {
+  if (!aptCommands.has(suite)) aptCommands.set(suite, updateLists(suite));
+  return aptCommands.get(suite)!;
+}
+
+async function updateLists(suite: string | undefined): Promise<readonly string[]> {
+  const sources = debianSources(suite);
+  if (sources === undefined) throw new Error(noMirror);
+  const folder = mkdtempSync(join(tmpdir(), "kubun-apt-"));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  for (const path of ["lists/partial", "cache/archives/partial"]) mkdirSync(join(folder, path), { recursive: true });
+  writeFileSync(join(folder, "list.sources"), sources);
+  // With the status of the machine, a newer package that was installed from elsewhere would win.
+  writeFileSync(join(folder, "status"), "");
+  const settings = [
+    `Dir::State::status=${folder}/status`,
+    `Dir::State::lists=${folder}/lists`,
+    `Dir::Etc::sourcelist=${folder}/list.sources`,
+    "Dir::Etc::sourceparts=-",
+    `Dir::Cache=${folder}/cache`,
+    "Debug::NoLocking=true",
+    "APT::Get::List-Cleanup=0",
+    "APT::Sandbox::User=root",
+    "Acquire::Languages=none",
+    "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false",
+    "Acquire::Retries=3",
+  ];
+  const apt = ["apt-get", "-q", ...settings.flatMap((setting) => ["-o", setting])];
+  await must([...apt, "update"], folder);
+  return apt;
+}
+
 /** The Debian source of this machine in deb822 format, with `suite` if it is given. */
-function debianSources(suite: string | undefined): string {
+function debianSources(suite: string | undefined): string | undefined {
   for (const text of sourceTexts()) {
     for (const stanza of text.split(/\n\s*\n/)) {
       const uri = stanza.match(/^URIs:\s*(\S+\/debian)\/?\s*$/m)?.[1];
@@ -85,7 +104,7 @@ function debianSources(suite: string | undefined): string {
       if (line?.[1] && line[2]) return deb822(line[1], suite ?? line[2], undefined);
     }
   }
-  throw new Error("no Debian mirror found in the apt configuration of this machine");
+  return undefined;
 }
 
 function deb822(uri: string, suites: string, signedBy: string | undefined): string {

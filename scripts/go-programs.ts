@@ -4,8 +4,7 @@ import { join, resolve } from "node:path";
 import { lastLine, run } from "./run.ts";
 import { ensureTool } from "./tools.ts";
 
-export const goPrograms = ["client-go", "device-driver"] as const;
-export type GoProgram = (typeof goPrograms)[number];
+export type GoProgram = "client-go" | "device-driver";
 
 const sourcesOf = (program: GoProgram) => resolve(import.meta.dir, "..", "test", "clients", program);
 const builds = resolve(import.meta.dir, "..", ".cache", "tools");

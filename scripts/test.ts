@@ -1,97 +1,64 @@
-/**
- * The whole test suite: checks, unit and integration tests in parallel, then end-to-end tests on the compiled binary,
- * one file at a time. The last line reads `N passed, N failed, N skipped`.
- *
- *   bun scripts/test.ts            everything
- *   bun scripts/test.ts --quick    checks and unit tests only
- */
-import { checkSteps, runChecks } from "./check.ts";
-import { endToEndTests, runEndToEnd } from "./e2e.ts";
-import { type Counts, readCounts, readFailures } from "./test-output.ts";
-import { ensureDocker } from "./tools.ts";
+/** The test suite. scripts/test/README.md explains how it runs. */
+import { randomInt } from "node:crypto";
+import { availableParallelism } from "node:os";
+import { relative } from "node:path";
+import { Command, Option } from "commander";
+import { checkSteps } from "./check.ts";
+import { planJobs } from "./test/plan.ts";
+import { runJobs } from "./test/runner.ts";
+import { findTestFiles, isInTier, placementOf, type Tier, tiers, usesBinary } from "./test/tiers.ts";
 
-/** Default time limit of a test. It is long, because tests must not fail on a slow machine. */
-const timeout = "--timeout=180000";
-const dockerContract = "test/conformance/runtime/docker.test.ts";
-const quick = process.argv.includes("--quick");
-const total: Counts = { passed: 0, failed: 0, skipped: 0 };
-const failures: string[] = [];
+const program = new Command("npm test --")
+  .description("Runs the checks and the tests of a tier, or only the given test files and folders.")
+  .argument("[paths...]", "test files and folders, of any tier")
+  .addOption(new Option("--tier <name>", "see scripts/test/tiers.ts").choices(tiers).default("default"))
+  .option("-t, --test-name-pattern <regexp>", "only the tests with such a name")
+  .option("--width <number>", "jobs of one kind at the same time", Number, Math.min(availableParallelism() + 1, 8))
+  .option("--no-build", "use dist/agent as it is")
+  .option("--no-conformance", "leave the conformance specs out of the tier full")
+  .parse();
+const { tier, testNamePattern, width, build, conformance } = program.opts<{
+  tier: Tier;
+  testNamePattern?: string;
+  width: number;
+  build: boolean;
+  conformance: boolean;
+}>();
+if (!(width >= 1)) program.error("--width must be at least 1");
 
-const failedChecks = await runChecks();
-total.failed += failedChecks.length;
-total.passed += checkSteps.length - failedChecks.length;
-failures.push(...failedChecks.map((name) => `check: ${name}`));
-
-await runTests("unit and integration", runUnitTests);
-if (!quick) await runTests("docker", runDockerTests);
-
-if (!quick) {
-  const build = Bun.spawn(["bun", "scripts/build.ts"], { stdio: ["ignore", "inherit", "inherit"] });
-  if ((await build.exited) === 0) {
-    total.passed += 1;
-    await runTests("end to end", (onOutput) => runEndToEnd(endToEndTests, onOutput));
-  } else {
-    total.failed += 1;
-    failures.push("build");
-  }
+const allFiles = findTestFiles();
+const isWholeTier = program.args.length === 0;
+const files = isWholeTier
+  ? allFiles.filter((file) => isInTier(file, tier))
+  : [...new Set(program.args.flatMap(filesAt))];
+const notes: string[] = [];
+if (isWholeTier && files.length < allFiles.length) {
+  notes.push(`This tier has ${files.length} of the ${allFiles.length} test files. "npm run test:full" runs all.`);
 }
-
-if (failures.length > 0) console.log(`\nFailed:\n${failures.map((failure) => `  ${failure}`).join("\n")}`);
-console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
-process.exit(total.failed === 0 ? 0 : 1);
-
-/**
- * Runs `bun test` with its output shown, and adds its counts. A run that crashed or found no test counts as a failure.
- */
-async function runTests(
-  name: string,
-  start: (onOutput: (chunk: Uint8Array) => void) => Promise<number>,
-): Promise<void> {
-  console.log(`\n── ${name}`);
-  const decoder = new TextDecoder();
-  let output = "";
-  const code = await start((chunk) => {
-    process.stdout.write(chunk);
-    output += decoder.decode(chunk, { stream: true });
-  });
-  const counts = readCounts(output);
-  if (counts.passed + counts.failed + counts.skipped === 0 || (code !== 0 && counts.failed === 0)) counts.failed += 1;
-  total.passed += counts.passed;
-  total.failed += counts.failed;
-  total.skipped += counts.skipped;
-  if (counts.failed === 0) return;
-  const failed = readFailures(output);
-  if (failed.length === 0) failures.push(`${name}: no test is named; see above`);
-  for (const { test, reason } of failed) failures.push([`${name}: ${test}`, ...reason].join("\n      "));
+if (tier === "full") {
+  const seed = (process.env.KUBUN_SEED ??= String(randomInt(2, 1_000_000_000)));
+  notes.push(`The seed is ${seed}. "KUBUN_SEED=${seed} npm test -- FILE" repeats the random cases of a file.`);
 }
+for (const note of notes) console.log(note);
 
-async function runUnitTests(onOutput: (chunk: Uint8Array) => void): Promise<number> {
-  const elsewhere = [...endToEndTests.map((folder) => `${folder}/**`), dockerContract].map(
-    (pattern) => `--path-ignore-patterns=${pattern}`,
-  );
-  return spawnTests(["bun", "test", timeout, "--parallel", "--only-failures", ...elsewhere, "src", "test"], onOutput);
-}
+const jobs = planJobs({
+  files,
+  // The step "layers" is a test file, and runs with the other files.
+  checks: isWholeTier && tier !== "unit" ? checkSteps.filter(({ name }) => name !== "layers") : [],
+  withBuild: build && files.some((file) => usesBinary(placementOf(file).environment)),
+  withConformance: isWholeTier && tier === "full" && conformance,
+  isRoot: process.getuid?.() === 0,
+});
+const hasPassed = await runJobs(jobs, {
+  width,
+  notes,
+  testArguments: testNamePattern === undefined ? [] : ["--test-name-pattern", testNamePattern, "--pass-with-no-tests"],
+  isVerbose: files.length === 1,
+});
+process.exitCode = hasPassed ? 0 : 1;
 
-/** The runtime contract on Docker, with a daemon of its own. */
-async function runDockerTests(onOutput: (chunk: Uint8Array) => void): Promise<number> {
-  const obstacle = process.getuid?.() === 0 ? await ensureDocker() : "dockerd needs root";
-  if (obstacle) {
-    onOutput(new TextEncoder().encode(`Docker tests skipped: ${obstacle}\n 1 skip\n`));
-    return 0;
-  }
-  return spawnTests(["scripts/with-docker.sh", "bun", "test", timeout, "--only-failures", dockerContract], onOutput);
-}
-
-async function spawnTests(command: readonly string[], onOutput: (chunk: Uint8Array) => void): Promise<number> {
-  const child = Bun.spawn([...command], {
-    stdin: "ignore",
-    stdout: "pipe",
-    stderr: "pipe",
-    env: { ...process.env, FORCE_COLOR: "0" },
-  });
-  const pass = async (stream: ReadableStream<Uint8Array>) => {
-    for await (const chunk of stream) onOutput(chunk);
-  };
-  await Promise.all([pass(child.stdout), pass(child.stderr)]);
-  return child.exited;
+function filesAt(path: string): readonly string[] {
+  const prefix = relative(".", path);
+  const found = allFiles.filter((file) => file === prefix || file.startsWith(`${prefix}/`));
+  return found.length > 0 ? found : program.error(`${path} is neither a test file nor a folder with test files`);
 }

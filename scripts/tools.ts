@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { unpackDebianPackages } from "./debian.ts";
-import { lastLine, run } from "./run.ts";
+import { lastLine, mustRun, run } from "./run.ts";
 
 const cache = resolve(import.meta.dir, "..", ".cache", "tools");
 
@@ -34,7 +34,7 @@ const tools = {
     withDependencies: true,
     binary: "usr/lib/chromium/chromium-headless-shell",
   },
-  crun: { packages: ["crun"], binary: "usr/bin/crun" },
+  crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
 } as const satisfies Record<string, Tool>;
 
 export type ToolName = keyof typeof tools;
@@ -82,17 +82,18 @@ export async function ensureRuntime(name: keyof typeof runtimes): Promise<string
 }
 
 /**
- * Installs Docker, the only package that tests install, because it consists of several programs. Resolves with the
- * reason if it fails.
+ * Installs a Debian package unless `program` is on the PATH. Needs root. This is only for Docker and curl, which do not
+ * run from an unpacked folder. Rejects with the output of apt.
  */
-export async function ensureDocker(): Promise<string | undefined> {
-  if (Bun.which("dockerd")) return undefined;
-  if (process.getuid?.() !== 0) return "installing docker.io needs root";
-  for (const words of [["update"], ["install", "-y", "--no-install-recommends", "docker.io"]]) {
-    const { code, stderr } = await run(["apt-get", "-q", ...words], { env: { DEBIAN_FRONTEND: "noninteractive" } });
-    if (code !== 0) return `apt-get ${words[0]}: ${lastLine(stderr)}`;
+export async function ensureInstalled(program: string, debianPackage: string): Promise<void> {
+  if (Bun.which(program)) return;
+  mkdirSync(cache, { recursive: true });
+  // apt fails if another apt is running.
+  const apt = ["flock", join(cache, "apt.lock"), "apt-get", "-q"];
+  for (const words of [["update"], ["install", "-y", "--no-install-recommends", debianPackage]]) {
+    await mustRun([...apt, ...words], { env: { DEBIAN_FRONTEND: "noninteractive" } });
   }
-  return Bun.which("dockerd") ? undefined : "docker.io has no dockerd";
+  if (!Bun.which(program)) throw new Error(`${debianPackage} has no ${program}`);
 }
 
 if (import.meta.main) {

@@ -7,31 +7,34 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { decodeBody, encodeBody, typeOfKind } from "#api/index.ts";
+import { cannotRun } from "./support/skip.ts";
 
 const folder = process.env["KUBUN_FIXTURES"] ?? "";
-if (!existsSync(folder)) console.log("skipped: `npm run upstream` runs this test with upstream's API samples");
 
-test.skipIf(!existsSync(folder))("JSON, YAML and protobuf of each kind are the same object", () => {
-  const bytesOf = (name: string) => new Uint8Array(readFileSync(join(folder, name)));
-  let checked = 0;
-  for (const name of readdirSync(folder)
-    .filter((each) => each.endsWith(".json"))
-    .toSorted()) {
-    const json = bytesOf(name);
-    const sample = JSON.parse(new TextDecoder().decode(json)) as { apiVersion?: string; kind: string };
-    const [version, group = ""] = (sample.apiVersion ?? "").split("/").toReversed();
-    if (!version || !typeOfKind({ group, version, kind: sample.kind })) continue;
-    const base = name.slice(0, -".json".length);
-    const protobuf = bytesOf(`${base}.pb`);
-    const decoded = [
-      decodeBody({ bytes: json, contentType: "application/json" }),
-      decodeBody({ bytes: bytesOf(`${base}.yaml`), contentType: "application/yaml" }),
-      decodeBody({ bytes: protobuf, contentType: "application/vnd.kubernetes.protobuf" }),
-    ];
-    for (const each of decoded) expect(each).toEqual({ object: sample, problems: [] } as unknown as typeof each);
-    expect(encodeBody(sample, "application/vnd.kubernetes.protobuf").toHex()).toBe(protobuf.toHex());
-    checked++;
-  }
-  console.log(`${checked} kinds`);
-  expect(checked).toBeGreaterThan(80);
-});
+test.skipIf(cannotRun(!existsSync(folder) && "only npm run upstream downloads the API samples of upstream"))(
+  "JSON, YAML and protobuf of each kind are the same object",
+  () => {
+    const bytesOf = (name: string) => new Uint8Array(readFileSync(join(folder, name)));
+    let checked = 0;
+    for (const name of readdirSync(folder)
+      .filter((each) => each.endsWith(".json"))
+      .toSorted()) {
+      const json = bytesOf(name);
+      const sample = JSON.parse(new TextDecoder().decode(json)) as { apiVersion?: string; kind: string };
+      const [version, group = ""] = (sample.apiVersion ?? "").split("/").toReversed();
+      if (!version || !typeOfKind({ group, version, kind: sample.kind })) continue;
+      const base = name.slice(0, -".json".length);
+      const protobuf = bytesOf(`${base}.pb`);
+      const decoded = [
+        decodeBody({ bytes: json, contentType: "application/json" }),
+        decodeBody({ bytes: bytesOf(`${base}.yaml`), contentType: "application/yaml" }),
+        decodeBody({ bytes: protobuf, contentType: "application/vnd.kubernetes.protobuf" }),
+      ];
+      for (const each of decoded) expect(each).toEqual({ object: sample, problems: [] } as unknown as typeof each);
+      expect(encodeBody(sample, "application/vnd.kubernetes.protobuf").toHex()).toBe(protobuf.toHex());
+      checked++;
+    }
+    console.log(`${checked} kinds`);
+    expect(checked).toBeGreaterThan(80);
+  },
+);

@@ -1,16 +1,18 @@
 /** The documentation site in Chromium, served as the API server serves it. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { cachedTool } from "#scripts/tools.ts";
 import { buildDocs } from "#scripts/docs/site.ts";
 import { openSite, writeSite } from "#lib/sites/io.ts";
-import { accessibilityViolations, type Browser, findChromium, launchBrowser, type Page } from "../support/browser.ts";
+import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
 
-const chromium = await findChromium();
+const chromium = cachedTool("chromium");
 const phone = { width: 360, height: 740 };
 const desktop = { width: 1400, height: 900 };
 
-describe.skipIf(chromium === undefined)("the documentation in a browser", () => {
+describe.skipIf(cannotRun(noTool("chromium")))("the documentation in a browser", () => {
   let browser: Browser;
   let server: Bun.Server<undefined>;
   beforeAll(async () => {

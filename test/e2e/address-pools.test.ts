@@ -4,12 +4,13 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle, request } from "./harness.ts";
 import { selfImage } from "./images.ts";
 
 const group = "kubun.dev/v1alpha1";
 
-describe.skipIf(obstacle !== undefined)("address pools", () => {
+describe.skipIf(cannotRun(obstacle))("address pools", () => {
   let segment: Segment;
   const nodes = new Map<string, Cluster>();
   let first: Cluster;

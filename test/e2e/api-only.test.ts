@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { formatKubeconfig } from "#app/config/kubeconfig.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, kubectlPath, obstacle, run } from "./harness.ts";
 
 const definitions = "test/testdata/custom-resources/databases.yaml";
@@ -25,7 +26,7 @@ async function expectApiAlone(kubeconfig: string): Promise<void> {
   expect(await kubectl("get", "nodes,serviceaccounts,events", "-o", "name")).toBe("");
 }
 
-describe.skipIf(obstacle !== undefined)("the API alone", () => {
+describe.skipIf(cannotRun(obstacle))("the API alone", () => {
   test("--api-only serves custom resources, and keeps its objects through a crash", async () => {
     await using cluster = new Cluster(["--api-only"]);
     await cluster.start();

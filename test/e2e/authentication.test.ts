@@ -7,6 +7,7 @@ import { type IssuerServer, startIssuer } from "../integration/apiserver/issuer-
 import { startReviewWebhook } from "../integration/apiserver/review-webhook.ts";
 import { eventually } from "../support/eventually.ts";
 import { newKeyAndRequest } from "../support/certificate-request.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 
 const folder = testFolder();
@@ -25,7 +26,7 @@ const builtIn = [
   { type: "RBAC", name: "rbac" },
 ];
 
-describe.skipIf(obstacle !== undefined)("users and rights by configuration", () => {
+describe.skipIf(cannotRun(obstacle))("users and rights by configuration", () => {
   const flags = ["--authentication-config", files.authentication, "--authorization-config", files.authorization];
   const cluster = new Cluster(["--runtime", "simulated", "--disable", "proxy,dns", ...flags]);
   let issuer: IssuerServer;

@@ -2,13 +2,13 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { buildSelf } from "./images.ts";
 
-const noIp = Bun.which("ip") ? undefined : "local nodes need the program ip (iproute2)";
-if (noIp) console.log(`skipped: ${noIp}`);
+const noIp = Bun.which("ip") ? undefined : "ip is not installed";
 
-describe.skipIf(obstacle !== undefined)("autoscaling", () => {
+describe.skipIf(cannotRun(obstacle))("autoscaling", () => {
   let cluster: Cluster;
   const get = (what: string, path: string) => cluster.must(["get", ...what.split(" "), "-o", `jsonpath={${path}}`]);
   const agent = async (...words: readonly string[]) =>
@@ -67,7 +67,7 @@ describe.skipIf(obstacle !== undefined)("autoscaling", () => {
     ).toContain("pods");
   });
 
-  test.skipIf(noIp !== undefined)(
+  test.skipIf(cannotRun(obstacle, noIp))(
     "a request waits for a new node, which leaves nothing behind when it is idle",
     async () => {
       await becomeIdle();

@@ -1,10 +1,11 @@
 /** Wrong input gets a clear error, and the agent continues to work. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { buildSelf, selfImage } from "./images.ts";
 
-describe.skipIf(obstacle !== undefined)("bad input", () => {
+describe.skipIf(cannotRun(obstacle))("bad input", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {

@@ -3,11 +3,13 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { agentPath, obstacle, run } from "./harness.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
+import { firstSeed } from "../support/seed.ts";
 
 const seconds = Number(process.env["CHAOS_SECONDS"] ?? 25);
-const seed = Number(process.env["CHAOS_SEED"] ?? 2);
+const seed = Number(process.env["CHAOS_SEED"] ?? firstSeed + 1);
 
-describe.skipIf(obstacle !== undefined)("chaos", () => {
+describe.skipIf(cannotRun(obstacle))("chaos", () => {
   const folder = testFolder();
   const history = join(folder, "run.history");
 

@@ -7,8 +7,9 @@ import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 
-describe.skipIf(obstacle !== undefined)("agent", () => {
+describe.skipIf(cannotRun(obstacle))("agent", () => {
   let cluster: Cluster;
   const scratch = testFolder();
 

@@ -8,17 +8,15 @@ import { builtGoProgram } from "#scripts/go-programs.ts";
 import { installedPythonClients } from "#scripts/python-clients.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { importBusybox } from "./images.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const clientGo = obstacle ? undefined : builtGoProgram("client-go");
-if (!obstacle && !clientGo) console.log("client-go skipped: its program is not built; scripts/e2e.ts said why");
 const node = Bun.which("node");
-if (!obstacle && !node) console.log("client-node skipped: no node on the PATH");
 const python = obstacle ? undefined : installedPythonClients();
-if (!obstacle && !python) console.log("clients in Python skipped: they are not installed; scripts/e2e.ts said why");
 
 let cluster: Cluster;
 
-describe.skipIf(obstacle !== undefined)("clients", () => {
+describe.skipIf(cannotRun(obstacle))("clients", () => {
   beforeAll(async () => {
     cluster = new Cluster(["--runtime", "simulated"]);
     await cluster.start();
@@ -28,11 +26,19 @@ describe.skipIf(obstacle !== undefined)("clients", () => {
     await cluster[Symbol.asyncDispose]();
   });
 
-  test.skipIf(!clientGo)("client-go", () => judge([clientGo!]), 120_000);
-  test.skipIf(!node)("client-node", () => judge([node!, join(import.meta.dir, "../clients/client-node.mjs")]), 60_000);
+  test.skipIf(cannotRun(obstacle, !clientGo && "the program client-go is not built"))(
+    "client-go",
+    () => judge([clientGo!]),
+    120_000,
+  );
+  test.skipIf(cannotRun(!node && "node is not installed"))(
+    "client-node",
+    () => judge([node!, join(import.meta.dir, "../clients/client-node.mjs")]),
+    60_000,
+  );
 });
 
-describe.skipIf(!python)("python", () => {
+describe.skipIf(cannotRun(obstacle, !python && "the clients in Python are not installed"))("python", () => {
   const folder = join(import.meta.dir, "../clients");
 
   beforeAll(async () => {

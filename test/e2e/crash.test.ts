@@ -1,12 +1,13 @@
 /** kill -9 of the agent during writes, repeatedly: no acknowledged write is lost, and no container is restarted. */
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { buildSelf, selfImage } from "./images.ts";
 
 const crashes = 20;
 
-describe.skipIf(obstacle !== undefined)("crash", () => {
+describe.skipIf(cannotRun(obstacle))("crash", () => {
   test(`${crashes} times kill -9 during a create loop`, async () => {
     await using cluster = new Cluster();
     await cluster.start();

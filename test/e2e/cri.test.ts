@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { Containerd } from "../support/containerd.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
 import { Cluster, kubectlPath, obstacle } from "./harness.ts";
 import { busyboxImage as image, busyboxTar } from "./images.ts";
 
 const program = cachedTool("containerd");
-if (!program && !obstacle) console.log("CRI tests skipped: apt could not fetch containerd");
 
 /** More rounds make it a search for races: KUBUN_CRI_ROUNDS=20. */
 const rounds = Number(process.env.KUBUN_CRI_ROUNDS ?? 1);
 
-describe.skipIf(obstacle !== undefined || program === undefined)("containerd", () => {
+describe.skipIf(cannotRun(obstacle, noTool("containerd")))("containerd", () => {
   let containerd: Containerd;
   let cluster: Cluster;
   const valueOf = (what: string, path: string) => cluster.must(["get", ...what.split(" "), "-o", `jsonpath=${path}`]);

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { Cluster, obstacle } from "./harness.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const definitions = join(import.meta.dir, "../testdata/custom-resources/certificates.yaml");
 const objects = `apiVersion: pki.example.com/v1
@@ -15,7 +16,7 @@ metadata: { name: web }
 spec: { secretName: web-tls, authorityRef: { name: root }, dnsNames: [web.example.com] }
 `;
 
-describe.skipIf(obstacle !== undefined)("custom resources", () => {
+describe.skipIf(cannotRun(obstacle))("custom resources", () => {
   test("definitions and objects can be applied together, and survive a crash", async () => {
     await using cluster = new Cluster();
     await cluster.start();

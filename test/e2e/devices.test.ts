@@ -4,11 +4,11 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { builtGoProgram } from "#scripts/go-programs.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
 const driver = obstacle ? undefined : builtGoProgram("device-driver");
-if (!obstacle && !driver) console.log("devices skipped: the driver is not built; scripts/e2e.ts said why");
 
 const objects = `
 apiVersion: resource.k8s.io/v1
@@ -46,7 +46,7 @@ spec:
   restartPolicy: Never
   containers: [{name: main, image: ${busyboxImage}, command: [sh, -c, "ls /dev/zero-*; cat /etc/hooked"], resources: {limits: {example.com/zero: 1}}}]`;
 
-describe.skipIf(!driver)("devices", () => {
+describe.skipIf(cannotRun(obstacle, !driver && "the program device-driver is not built"))("devices", () => {
   let cluster: Cluster;
   let driving: Bun.Subprocess | undefined;
 

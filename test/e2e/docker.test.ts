@@ -6,13 +6,13 @@ import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const why = obstacle ?? (Bun.which("dockerd") ? undefined : "no dockerd (apt could not install docker.io)");
-if (why && !obstacle) console.log(`docker tests skipped: ${why}`);
 
 const image = "kubun.local/busybox:docker";
 
-describe.skipIf(why !== undefined)("docker", () => {
+describe.skipIf(cannotRun(why))("docker", () => {
   const folder = testFolder();
   let daemon: Bun.Subprocess<"pipe", "pipe", "inherit">;
   let cluster: Cluster;

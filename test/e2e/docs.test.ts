@@ -5,9 +5,10 @@ import { Semaphore } from "#lib/base/index.ts";
 import { kernelHas } from "#lib/netlink/index.ts";
 import { Machine, type MachineOptions } from "../docs/machine.ts";
 import { manifestsOf } from "../docs/manifests.ts";
-import { hasCommands, invocationsOf, isRun, pages as allPages, stepsOf, type TestedPage } from "../docs/pages.ts";
+import { hasCommands, invocationsOf, isRun, pages, stepsOf, type TestedPage } from "../docs/pages.ts";
 import { followPage } from "../docs/reader.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun, noIpv6 } from "../support/skip.ts";
 import { agentPath, kubectlPath, obstacle } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
@@ -19,13 +20,11 @@ const present: Readonly<Record<string, boolean>> = {
   etcdctl: etcdctl !== undefined,
 };
 const hasIpv6 = kernelHas("IPv6");
-const pages = allPages.filter(({ file }) => hasIpv6 || file !== "docs/ipv6.md");
-if (!hasIpv6) console.log("docs/ipv6.md skipped: this kernel lacks IPv6");
 const machines = new Semaphore(3);
 /** Includes the wait for a free machine. */
 const timeoutMs = 900_000;
 
-describe.skipIf(obstacle !== undefined)("the documentation", () => {
+describe.skipIf(cannotRun(obstacle))("the documentation", () => {
   let options: MachineOptions;
   beforeAll(async () => {
     const programs = { agent: agentPath, kubectl: kubectlPath!, busybox: cachedTool("busybox")! };
@@ -42,12 +41,9 @@ describe.skipIf(obstacle !== undefined)("the documentation", () => {
 
   for (const page of pages.filter(({ blocks }) => blocks.some(isRun))) {
     const missing = missingProgram(page);
-    if (missing) console.log(`${page.file} skipped: ${missing} is not installed`);
-    test.concurrent.skipIf(missing !== undefined)(
-      `the commands of ${page.file} work`,
-      () => machines.run(() => followPage(page.blocks, options)),
-      timeoutMs,
-    );
+    test.concurrent.skipIf(
+      cannotRun(obstacle, missing && `${missing} is not installed`, page.file === "docs/ipv6.md" && noIpv6),
+    )(`the commands of ${page.file} work`, () => machines.run(() => followPage(page.blocks, options)), timeoutMs);
   }
 
   test.concurrent("all manifests pass a strict dry run", () => machines.run(checkManifests), timeoutMs);

@@ -6,15 +6,15 @@ import { createTestCertificates, type TestCertificates } from "../etcd/certifica
 import { EtcdProcess } from "../etcd/etcd-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { foldersWith } from "../support/folders-with.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 
 const etcdctl = cachedTool("etcdctl");
 const etcd = cachedTool("etcd");
-if (!etcdctl || !etcd) console.log("tests with etcd are skipped: Debian's etcd could not be fetched");
 
 const withoutDataplane = ["--runtime", "simulated", "--disable", "proxy,dns"];
 
-describe.skipIf(obstacle !== undefined || etcdctl === undefined)("the etcd API of an agent", () => {
+describe.skipIf(cannotRun(obstacle, noTool("etcdctl")))("the etcd API of an agent", () => {
   const cluster = new Cluster(withoutDataplane);
   beforeAll(() => cluster.start());
   afterAll(() => cluster[Symbol.asyncDispose]());
@@ -61,7 +61,7 @@ describe.skipIf(obstacle !== undefined || etcdctl === undefined)("the etcd API o
   });
 });
 
-describe.skipIf(obstacle !== undefined || etcd === undefined)("an agent on an external etcd", () => {
+describe.skipIf(cannotRun(obstacle, noTool("etcd")))("an agent on an external etcd", () => {
   let certificates: TestCertificates;
   let server: EtcdProcess;
   let cluster: Cluster;

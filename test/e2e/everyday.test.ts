@@ -8,10 +8,11 @@ import { Segment } from "#lab/chaos/segment.ts";
 import { RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
-describe.skipIf(obstacle !== undefined)("everyday commands", () => {
+describe.skipIf(cannotRun(obstacle))("everyday commands", () => {
   const scratch = testFolder();
   const kubeconfig = join(scratch, "written.kubeconfig");
   let cluster: Cluster;
@@ -278,17 +279,14 @@ describe.skipIf(obstacle !== undefined)("everyday commands", () => {
   });
 });
 
-test.skipIf(obstacle !== undefined)(
-  "the probe of agent check notices a link that loses only large packets",
-  async () => {
-    using segment = new Segment(1);
-    const { address, run: inside } = segment.machines[0]!;
-    await eventually("a full packet arrives", () => isPacketDelivered(address, 1500));
-    inside(() => {
-      using socket = new RouteSocket();
-      socket.setLink(socket.link("eth0")!.index, { mtu: 1300 });
-    });
-    expect(await isPacketDelivered(address, 1500)).toBe(false);
-    await eventually("a small packet arrives", () => isPacketDelivered(address, 100));
-  },
-);
+test.skipIf(cannotRun(obstacle))("the probe of agent check notices a link that loses only large packets", async () => {
+  using segment = new Segment(1);
+  const { address, run: inside } = segment.machines[0]!;
+  await eventually("a full packet arrives", () => isPacketDelivered(address, 1500));
+  inside(() => {
+    using socket = new RouteSocket();
+    socket.setLink(socket.link("eth0")!.index, { mtu: 1300 });
+  });
+  expect(await isPacketDelivered(address, 1500)).toBe(false);
+  await eventually("a small packet arrives", () => isPacketDelivered(address, 100));
+});

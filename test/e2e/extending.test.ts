@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { createAuthority, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { Segment } from "#lab/chaos/segment.ts";
 import { selfImage } from "./images.ts";
@@ -14,7 +15,7 @@ const clusters = [
   ["from every server of a cluster", 2],
 ] as const;
 
-describe.skipIf(obstacle !== undefined).each(clusters)("a pod extends the API %s", (_, count) => {
+describe.skipIf(cannotRun(obstacle)).each(clusters)("a pod extends the API %s", (_, count) => {
   let segment: Segment | undefined;
   const servers: Cluster[] = [];
   /** The first of them. */

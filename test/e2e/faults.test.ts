@@ -10,15 +10,17 @@ import { join } from "node:path";
 import { mulberry32 } from "#lib/base/fake-world.ts";
 import { NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import * as node from "./node-facts.ts";
 import type { Loose } from "./node-facts.ts";
+import { firstSeed } from "../support/seed.ts";
 
 const rounds = Number(process.env["FAULT_ROUNDS"] ?? 8);
-const seed = Number(process.env["FAULT_SEED"] ?? 1);
+const seed = Number(process.env["FAULT_SEED"] ?? firstSeed);
 
-describe.skipIf(obstacle !== undefined)("kill -9", () => {
+describe.skipIf(cannotRun(obstacle))("kill -9", () => {
   test(`${rounds} times at random moments of rollouts, churn and imports (seed ${seed})`, async () => {
     const random = mulberry32(seed);
     const below = (count: number) => Math.floor(random() * count);
@@ -91,7 +93,7 @@ describe.skipIf(obstacle !== undefined)("kill -9", () => {
   }, 600_000);
 });
 
-describe.skipIf(obstacle !== undefined)("a part that fails", () => {
+describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
   let cluster: Cluster;
   let pod: Loose;
 
@@ -275,7 +277,7 @@ describe.skipIf(obstacle !== undefined)("a part that fails", () => {
   });
 });
 
-describe.skipIf(obstacle !== undefined)("the disk", () => {
+describe.skipIf(cannotRun(obstacle))("the disk", () => {
   test("is full: writes are refused with a clear message, reads work, and writes work again when there is space", async () => {
     await using disk = await SmallDisk.create(40);
     const { cluster } = disk;
@@ -347,7 +349,7 @@ describe.skipIf(obstacle !== undefined)("the disk", () => {
   });
 });
 
-describe.skipIf(obstacle !== undefined)("the log", () => {
+describe.skipIf(cannotRun(obstacle))("the log", () => {
   const logs = (cluster: Cluster) => join(cluster.dataDirectory, "member");
   const newest = (cluster: Cluster) =>
     join(

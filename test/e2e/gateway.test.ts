@@ -4,6 +4,7 @@ import { request as httpRequest } from "node:http";
 import { connect } from "node:tls";
 import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { buildSelf } from "./images.ts";
 
@@ -20,7 +21,7 @@ async function statusOf(host: string, path: string, port = 80, address = "127.0.
   });
 }
 
-describe.skipIf(obstacle !== undefined)("Gateway", () => {
+describe.skipIf(cannotRun(obstacle))("Gateway", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -100,7 +101,7 @@ describe.skipIf(obstacle !== undefined)("Gateway", () => {
   });
 });
 
-describe.skipIf(obstacle !== undefined)("Gateways with addresses of their own", () => {
+describe.skipIf(cannotRun(obstacle))("Gateways with addresses of their own", () => {
   test("two of them serve the same host and port, for clients beside the nodes", async () => {
     using segment = new Segment(2);
     const [first, second] = segment.machines.map(({ name, inside }) => {

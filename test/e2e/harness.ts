@@ -2,18 +2,19 @@
 import { existsSync } from "node:fs";
 import { bringLoopbackUp } from "#scripts/loopback.ts";
 import { agentPath, kubectlPath } from "../support/cluster.ts";
+import { noRoot } from "../support/skip.ts";
 
 export { agentPath, Cluster, kubectlPath, run } from "../support/cluster.ts";
 
-/** The reason why end-to-end tests cannot run here, or undefined. It is printed when tests are skipped. */
+/** The reason why end-to-end tests cannot run here, or undefined. */
 export const obstacle: string | undefined = findObstacle();
-if (obstacle) console.log(`end-to-end tests skipped: ${obstacle}`);
-else bringLoopbackUp();
+if (obstacle === undefined) bringLoopbackUp();
 
 function findObstacle(): string | undefined {
-  if (process.env.KUBUN_E2E !== "1") return "run them with `bun scripts/e2e.ts`, which gives them a network namespace";
+  if (noRoot) return noRoot;
+  if (process.env.KUBUN_E2E !== "1") return "end-to-end tests need the namespaces of npm test -- FILE";
   if (!existsSync(agentPath)) return "dist/agent is missing; run `npm run build`";
-  if (!kubectlPath) return "no kubectl (scripts/tools.ts could not fetch it)";
+  if (!kubectlPath) return "kubectl is not downloaded";
   return undefined;
 }
 

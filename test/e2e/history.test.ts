@@ -1,6 +1,7 @@
 /** Earlier versions of objects: deleted ones, and after a crash. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 
 const manifest = (replicas: number) => `
@@ -17,7 +18,7 @@ spec:
 
 let cluster: Cluster;
 
-describe.skipIf(obstacle !== undefined)("history", () => {
+describe.skipIf(cannotRun(obstacle))("history", () => {
   beforeAll(async () => {
     cluster = new Cluster(["--runtime", "simulated"]);
     await cluster.start();

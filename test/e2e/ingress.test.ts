@@ -7,6 +7,7 @@ import { connect, type PeerCertificate } from "node:tls";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { buildSelf } from "./images.ts";
 
@@ -42,7 +43,7 @@ async function certificateFor(servername: string): Promise<PeerCertificate> {
   });
 }
 
-describe.skipIf(obstacle !== undefined)("Ingress", () => {
+describe.skipIf(cannotRun(obstacle))("Ingress", () => {
   let cluster: Cluster;
   let accessLog: string;
 

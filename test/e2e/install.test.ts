@@ -6,15 +6,15 @@ import { architecture } from "#app/index.ts";
 import { sha256OfFile } from "#app/upgrade/binaries.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 import { agentPath, Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, busyboxTar } from "./images.ts";
-import { SystemdMachine } from "./systemd-machine.ts";
+import { noSystemd, SystemdMachine } from "./systemd-machine.ts";
 
-const booted = obstacle === undefined ? await SystemdMachine.boot() : undefined;
 const timeoutMs = 400_000;
 
-describe.skipIf(booted === undefined)("a node as a service", () => {
-  const machine = booted!;
+describe.skipIf(cannotRun(obstacle, noSystemd))("a node as a service", () => {
+  const machine = new SystemdMachine();
   const folder = testFolder();
   // The clock and the disk of the machine of the tests may be anything.
   const install = (...flags: string[]) => machine.run("sh", join(folder, "install.sh"), "--no-check", ...flags);
@@ -25,6 +25,7 @@ describe.skipIf(booted === undefined)("a node as a service", () => {
     (await machine.run("sh", "-c", "grep -lax sleep /proc/[0-9]*/comm; true")).stdout.split("\n").filter(Boolean);
 
   beforeAll(async () => {
+    await machine.boot();
     const name = `agent-linux-${architecture}`;
     copyFileSync("scripts/install.sh", join(folder, "install.sh"));
     symlinkSync(agentPath, join(folder, name));

@@ -3,12 +3,11 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { canonicalIp, familyOf, ipFamilies, joinHostPort, splitHostPort, withoutMapping } from "#lib/base/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import { Segment } from "#lab/chaos/segment.ts";
-import { kernelHas, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
+import { NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun, noIpv6 } from "../support/skip.ts";
 import { agentPath, Cluster, kubectlPath, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
-
-if (!kernelHas("IPv6")) console.log("skipped: clusters with IPv6, which this kernel lacks");
 
 const clusters = [
   { name: "dual stack", families: ["IPv4", "IPv6"], podCidr: "10.42.0.0/16,fd00:42::/56" },
@@ -16,7 +15,7 @@ const clusters = [
 ] as const;
 const poolAddresses = { IPv4: "192.168.78.200", IPv6: "2001:db8:78::200" } as const;
 
-describe.skipIf(obstacle !== undefined || !kernelHas("IPv6")).each([...clusters])("$name", ({ families, podCidr }) => {
+describe.skipIf(cannotRun(obstacle, noIpv6)).each([...clusters])("$name", ({ families, podCidr }) => {
   let segment: Segment;
   let nodes: readonly Cluster[] = [];
   let first: Cluster;

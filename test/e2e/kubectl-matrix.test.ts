@@ -16,6 +16,7 @@ import { rightsCases } from "./kubectl-cases/rights.ts";
 import { workloadCases } from "./kubectl-cases/workloads.ts";
 import { writingCases } from "./kubectl-cases/writing.ts";
 import { findKubectls, Kubectl, type KubectlCase } from "./kubectl-client.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const promised = [37, 36, 32];
 
@@ -39,7 +40,7 @@ const cases: readonly KubectlCase[] = [
   ...customResourceCases,
 ];
 
-describe.skipIf(obstacle !== undefined)("kubectl matrix", () => {
+describe.skipIf(cannotRun(obstacle))("kubectl matrix", () => {
   let cluster: Cluster;
   const clients = new Map<number, Kubectl>();
 

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -12,7 +13,7 @@ const linkName =
   /^(?<pod>[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)_(?<namespace>[^_]+)_(?<container>.+)-(?<id>[a-z0-9]{64})\.log$/;
 const criLine = /^(?<time>[^ ]+) (?<stream>stdout|stderr) (?<tag>[^ ]*) (?<message>.*)$/;
 
-describe.skipIf(obstacle !== undefined)("monitoring", () => {
+describe.skipIf(cannotRun(obstacle))("monitoring", () => {
   let cluster: Cluster;
   const logs = mkdtempSync(join(tmpdir(), "kubun-logs-"));
 

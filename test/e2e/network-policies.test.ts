@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Segment } from "#lab/chaos/segment.ts";
 import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
@@ -15,7 +16,7 @@ const friendsOnly = {
   ingress: [{ from: [{ podSelector: { matchLabels: friend } }], ports: [{ port: "http" }] }],
 };
 
-describe.skipIf(obstacle !== undefined)("NetworkPolicies", () => {
+describe.skipIf(cannotRun(obstacle))("NetworkPolicies", () => {
   let segment: Segment;
   let cluster: Cluster;
   let worker: Cluster;

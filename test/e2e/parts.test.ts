@@ -2,10 +2,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { buildSelf, selfImage } from "./images.ts";
 
-describe.skipIf(obstacle !== undefined)("a part that fails", () => {
+describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {

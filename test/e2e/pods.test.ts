@@ -4,6 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -18,7 +19,7 @@ const podOf = (name: string, container: object = {}) =>
     },
   });
 
-describe.skipIf(obstacle !== undefined)("pods on a node", () => {
+describe.skipIf(cannotRun(obstacle))("pods on a node", () => {
   let cluster: Cluster;
   let manifests: string;
   const valueOf = (pod: string, path: string) => cluster.must(["get", "pod", pod, "-o", `jsonpath={${path}}`]);

@@ -1,6 +1,7 @@
 /** The policies of docs/policies.md. */
 import { describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 
 const typo = `apiVersion: admissionregistration.k8s.io/v1
@@ -12,7 +13,7 @@ spec:
   validations: [{ expression: object.spec.replica > 1 }]
 `;
 
-describe.skipIf(obstacle !== undefined)("policies", () => {
+describe.skipIf(cannotRun(obstacle))("policies", () => {
   test("refuse, warn and change from the next request on", async () => {
     await using cluster = new Cluster();
     await cluster.start();

@@ -7,15 +7,15 @@ import { eventually } from "../support/eventually.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const registryBinary = cachedTool("registry");
 const why = obstacle ?? (registryBinary ? undefined : "docker-registry could not be fetched");
-if (why && !obstacle) console.log(`registry tests skipped: ${why}`);
 
 const user = "reader";
 const password = "open sesame";
 
-describe.skipIf(why !== undefined)("registry", () => {
+describe.skipIf(cannotRun(why))("registry", () => {
   const folder = testFolder();
   const registries = join(folder, "registries.yaml");
   const mirror = `

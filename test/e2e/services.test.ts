@@ -1,10 +1,11 @@
 /** What Services offer besides addresses inside of the cluster. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle, request } from "./harness.ts";
 import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
 
-describe.skipIf(obstacle !== undefined)("Services", () => {
+describe.skipIf(cannotRun(obstacle))("Services", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { loadavg } from "node:os";
 import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { descendants } from "./node-facts.ts";
 
@@ -22,7 +23,7 @@ interface PodLine {
   readonly status: { readonly phase: string };
 }
 
-describe.skipIf(obstacle !== undefined)(`with a load average of ${load}`, () => {
+describe.skipIf(cannotRun(obstacle))(`with a load average of ${load}`, () => {
   const agents = new Map<string, Cluster>();
   const busy: Bun.Subprocess[] = [];
   let segment: Segment;

@@ -7,11 +7,12 @@ import { Cluster, obstacle, run, agentPath } from "./harness.ts";
 import * as node from "./node-facts.ts";
 import { serveS3 } from "./s3-server.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const flags = ["--runtime", "simulated", "--disable", "proxy,dns"];
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
-describe.skipIf(obstacle !== undefined)("agent snapshot", () => {
+describe.skipIf(cannotRun(obstacle))("agent snapshot", () => {
   const folder = testFolder();
   const cluster = new Cluster(flags);
   beforeAll(() => cluster.start());

@@ -1,5 +1,6 @@
 /**
- * Repeats the same work; its cost must not grow. The default is short. Longer runs find more:
+ * Repeats the same work; its cost must not grow. The resident memory shows only large leaks; test/sim/churn.test.ts
+ * finds small ones in the heap. The default is short. Longer runs find more:
  *
  *   SOAK_ROUNDS=100 bun scripts/e2e.ts test/e2e/soak.test.ts
  */
@@ -7,6 +8,7 @@ import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 import * as node from "./node-facts.ts";
@@ -31,15 +33,15 @@ interface Sample extends node.Traces {
   readonly watchers: number;
 }
 
-describe.skipIf(obstacle !== undefined)("soak", () => {
+describe.skipIf(cannotRun(obstacle))("soak", () => {
   test(`${rounds} rounds of pods, writes and watches cost what the first ones did`, async () => {
     await using cluster = new Cluster();
     await cluster.start();
     await importBusybox(cluster);
-    for (let round = 0; round < warmUpRounds; round++) await work(cluster);
+    for (let round = 0; round < warmUpRounds; round++) await work(cluster, `warm-up-${round}`);
     const before = await sample(cluster);
     for (let round = 0; round < rounds; round++) {
-      await work(cluster);
+      await work(cluster, `round-${round}`);
       if (rounds > 20 && round % 10 === 9) console.log(JSON.stringify(await sample(cluster)));
     }
     const after = await sample(cluster);
@@ -69,8 +71,10 @@ describe.skipIf(obstacle !== undefined)("soak", () => {
   }, 1_800_000);
 });
 
-async function work(cluster: Cluster): Promise<void> {
-  const names = Array.from({ length: podsPerRound }, (_, index) => `soak-${index}`);
+/** All objects of a round have new names, because a cache that never forgets does not grow with the same names. */
+async function work(cluster: Cluster, round: string): Promise<void> {
+  await deployAndDelete(cluster, round);
+  const names = Array.from({ length: podsPerRound }, (_, index) => `${round}-${index}`);
   const container = { name: "main", image: busyboxImage, command: ["sh", "-c", "echo hello; exec sleep 100000"] };
   const volumes = [{ name: "scratch", emptyDir: {} }];
   const spec = { terminationGracePeriodSeconds: 0, volumes, containers: [container] };
@@ -80,15 +84,26 @@ async function work(cluster: Cluster): Promise<void> {
   const aborts = Array.from({ length: watchesPerRound }, () => new AbortController());
   await Promise.all(aborts.map(({ signal }) => node.watch(cluster, configMaps, signal)));
   const data = { value: "x".repeat(2_000) };
-  await node.ask(cluster, "POST", configMaps, { metadata: { name: "soak" }, data });
+  await node.ask(cluster, "POST", configMaps, { metadata: { name: round }, data });
   for (let write = 0; write < writesPerRound; write++) {
-    await node.ask(cluster, "PATCH", `${configMaps}/soak`, { data: { write: String(write) } });
+    await node.ask(cluster, "PATCH", `${configMaps}/${round}`, { data: { write: String(write) } });
   }
-  await node.ask(cluster, "DELETE", `${configMaps}/soak`);
+  await node.ask(cluster, "DELETE", `${configMaps}/${round}`);
   for (const abort of aborts) abort.abort();
 
   await Promise.all(names.map((name) => node.ask(cluster, "DELETE", `${node.pods}/${name}?gracePeriodSeconds=0`)));
   await eventually("the pods are gone", async () => (await node.list(cluster, node.pods)).length === 0);
+}
+
+/** A namespace with a Deployment and a Service comes and goes. */
+async function deployAndDelete(cluster: Cluster, name: string): Promise<void> {
+  const must = (...words: string[]) => cluster.must(["--namespace", name, ...words]);
+  await must("create", "namespace", name);
+  const command = ["sh", "-c", "trap exit TERM; sleep 100000 & wait"];
+  await must("create", "deployment", name, `--image=${busyboxImage}`, "--replicas=2", "--", ...command);
+  await must("expose", "deployment", name, "--port=80");
+  await must("rollout", "status", `deployment/${name}`, "--timeout=55s");
+  await must("delete", "namespace", name);
 }
 
 /** Resolves when the agent is idle. */

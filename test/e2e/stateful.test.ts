@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -47,7 +48,7 @@ spec:
       restartPolicy: Never
       containers: [{name: main, image: ${busyboxImage}, command: [sh, -c, "exit $JOB_COMPLETION_INDEX"]}]`;
 
-describe.skipIf(obstacle !== undefined)("workloads other than Deployments", () => {
+describe.skipIf(cannotRun(obstacle))("workloads other than Deployments", () => {
   let cluster: Cluster;
 
   beforeAll(async () => {

@@ -1,31 +1,19 @@
 /** A real systemd in namespaces of its own. It shares the network and the temporary folder with the tests. */
 import { existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "#lib/base/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { run } from "./harness.ts";
 import { processes } from "./node-facts.ts";
+
+export const noSystemd = !existsSync("/lib/systemd/systemd") && "systemd is not installed";
 
 export class SystemdMachine {
   readonly #folder = testFolder();
   #unshare: Bun.Subprocess<"ignore", "ignore", "pipe"> | undefined;
   #init = 0;
 
-  /** Undefined, with a printed reason, if systemd cannot run here. */
-  static async boot(): Promise<SystemdMachine | undefined> {
-    const machine = new SystemdMachine();
-    try {
-      await machine.#boot();
-      return machine;
-    } catch (error) {
-      await machine.switchOff();
-      console.log(`tests with systemd skipped: ${errorMessage(error)}`);
-      return undefined;
-    }
-  }
-
-  async #boot(): Promise<void> {
+  async boot(): Promise<void> {
     const script = join(import.meta.dir, "boot-systemd.sh");
     const unshare = Bun.spawn(["sh", script, this.#folder], { stdout: "ignore", stderr: "pipe" });
     this.#unshare = unshare;
@@ -61,7 +49,7 @@ export class SystemdMachine {
   /** Like a power cut: nothing is stopped in order. */
   async reboot(): Promise<void> {
     await this.switchOff();
-    await this.#boot();
+    await this.boot();
   }
 
   async switchOff(): Promise<void> {

@@ -8,6 +8,7 @@ import { MS } from "#lib/linux/index.ts";
 import { driverName, playAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle, run } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
 
@@ -50,7 +51,7 @@ const disk = (name: string, volumeMode = "Filesystem") => [
   claim(name, { storageClassName: "", volumeName: name, volumeMode }),
 ];
 
-describe.skipIf(obstacle !== undefined)("volumes", () => {
+describe.skipIf(cannotRun(obstacle))("volumes", () => {
   const root = testFolder();
   const disks = testFolder();
   const driver = new TestCsiDriver();
@@ -117,24 +118,27 @@ describe.skipIf(obstacle !== undefined)("volumes", () => {
     expect([await mounts(), readdirSync(join(root, "pods"))]).toEqual([[], []]);
   });
 
-  test.skipIf(!existsSync("/dev/loop-control"))("can be raw devices", async () => {
-    const image = join(disks, "image");
-    writeFileSync(image, "");
-    truncateSync(image, 2 ** 20);
-    const device = (await run(["losetup", "--find", "--show", image])).stdout.trim();
-    ends.push(() => run(["losetup", "--detach", device]));
-    symlinkSync(device, join(disks, "raw"));
-    const volumeDevices = [{ name: "v", devicePath: "/dev/disk" }];
-    await apply(
-      ...disk("raw", "Block"),
-      pod("raw", of("raw"), { volumeDevices }),
-      pod("reader", { persistentVolumeClaim: { claimName: "raw", readOnly: true } }, { volumeDevices }),
-    );
-    await ready("raw", "reader");
-    await shell("raw", "echo blocks | dd of=/dev/disk conv=fsync");
-    expect(await shell("reader", "echo damage > /dev/disk; head -c 6 /dev/disk")).toBe("blocks");
-    expect(readFileSync(image, "utf8").slice(0, 6)).toBe("blocks");
-  });
+  test.skipIf(cannotRun(!existsSync("/dev/loop-control") && "this machine cannot make a loop device"))(
+    "can be raw devices",
+    async () => {
+      const image = join(disks, "image");
+      writeFileSync(image, "");
+      truncateSync(image, 2 ** 20);
+      const device = (await run(["losetup", "--find", "--show", image])).stdout.trim();
+      ends.push(() => run(["losetup", "--detach", device]));
+      symlinkSync(device, join(disks, "raw"));
+      const volumeDevices = [{ name: "v", devicePath: "/dev/disk" }];
+      await apply(
+        ...disk("raw", "Block"),
+        pod("raw", of("raw"), { volumeDevices }),
+        pod("reader", { persistentVolumeClaim: { claimName: "raw", readOnly: true } }, { volumeDevices }),
+      );
+      await ready("raw", "reader");
+      await shell("raw", "echo blocks | dd of=/dev/disk conv=fsync");
+      expect(await shell("reader", "echo damage > /dev/disk; head -c 6 /dev/disk")).toBe("blocks");
+      expect(readFileSync(image, "utf8").slice(0, 6)).toBe("blocks");
+    },
+  );
 
   test("that a privileged pod mounts reach the node", async () => {
     const volumeMounts = [{ name: "v", mountPath: "/node", mountPropagation: "Bidirectional" }];

@@ -5,10 +5,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle, request, run } from "./harness.ts";
 import { buildSelf, busyboxImage, importBusybox } from "./images.ts";
 
-describe.skipIf(obstacle !== undefined)("workload", () => {
+describe.skipIf(cannotRun(obstacle))("workload", () => {
   let cluster: Cluster;
   const url = "http://127.0.0.1:30080/";
 

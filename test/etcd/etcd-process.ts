@@ -2,19 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ToolName } from "#scripts/tools.ts";
-import { ensureTool } from "#scripts/tools.ts";
 import { freePorts } from "../support/free-ports.ts";
-
-/** The path of a program; undefined, with a message, when it cannot be fetched. */
-export async function toolOrReason(name: ToolName): Promise<string | undefined> {
-  try {
-    return await ensureTool(name);
-  } catch (error) {
-    console.log(`skipped: ${name} cannot be fetched: ${error instanceof Error ? error.message.split("\n")[0] : error}`);
-    return undefined;
-  }
-}
 
 export interface EtcdProcessOptions {
   readonly binary: string;

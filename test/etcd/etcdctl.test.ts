@@ -7,18 +7,19 @@ import type { EtcdServer } from "#store/etcd/index.ts";
 import { bytes, contents, createTestWorld, put, write } from "../conformance/storage/harness.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";
-import { EtcdProcess, toolOrReason } from "./etcd-process.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { EtcdProcess } from "./etcd-process.ts";
 import { createLeasedStorage } from "./memory.ts";
 import { etcdStatus } from "./status.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
 
 setDefaultTimeout(60_000);
-const etcdctl = await toolOrReason("etcdctl");
-const etcd = await toolOrReason("etcd");
+const etcdctl = cachedTool("etcdctl");
+const etcd = cachedTool("etcd");
 
 /** `check perf` takes a minute with every load. */
 const runsLong = process.env["KUBUN_LONG_TESTS"] === "1";
-if (!runsLong) console.log("skipped: etcdctl check perf takes a minute; KUBUN_LONG_TESTS=1 runs it");
 
 const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld().log };
 let certificates: TestCertificates;
@@ -79,7 +80,7 @@ async function run(args: readonly string[], { input = "", as = "client" } = {}):
 const json = async (...args: readonly string[]) => JSON.parse(await run([...args, "-w", "json"]));
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-describe.skipIf(etcdctl === undefined)("etcdctl", () => {
+describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
   test("put, get, del", async () => {
     await serve();
     expect(await run(["put", "a", "1"])).toBe("OK");
@@ -243,7 +244,7 @@ describe.skipIf(etcdctl === undefined)("etcdctl", () => {
     expect(await run(["user", "list"])).toBe("exit 1: Error: etcdserver: authentication is not enabled");
   });
 
-  test.skipIf(!runsLong)(
+  test.skipIf(cannotRun(!runsLong && "etcdctl check perf needs a quiet machine, and KUBUN_LONG_TESTS=1"))(
     "check perf",
     async () => {
       await serve();
@@ -262,7 +263,7 @@ describe.skipIf(etcdctl === undefined)("etcdctl", () => {
     expect(await run(["get", "a"])).toBe("");
   });
 
-  test.skipIf(etcd === undefined)("snapshot save; etcd restores it and serves the same", async () => {
+  test.skipIf(cannotRun(noTool("etcd")))("snapshot save; etcd restores it and serves the same", async () => {
     await serve();
     await storage.leaseGrant({ id: 9, ttlSeconds: 3_600 });
     const big: Uint8Array = new Uint8Array(20_000).fill(7);

@@ -7,11 +7,13 @@ import { createMemoryStorage, StorageError } from "#store/mvcc/index.ts";
 import { createTestWorld, put, Recorder, text, write } from "../conformance/storage/harness.ts";
 import { createTestCertificates } from "./certificates.ts";
 import type { TestCertificates } from "./certificates.ts";
-import { EtcdProcess, toolOrReason } from "./etcd-process.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { EtcdProcess } from "./etcd-process.ts";
 import { etcdStatus } from "./status.ts";
+import { cannotRun, noTool } from "../support/skip.ts";
 
 setDefaultTimeout(60_000);
-const binary = await toolOrReason("etcd");
+const binary = cachedTool("etcd");
 const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld().log };
 let certificates: TestCertificates;
 
@@ -63,7 +65,7 @@ function expectOnlyTheFirst([first, ...others]: readonly (number | string)[]): v
 }
 
 describe("TLS", () => {
-  test.skipIf(binary === undefined)("etcd wants a client certificate", async () => {
+  test.skipIf(cannotRun(noTool("etcd")))("etcd wants a client certificate", async () => {
     const tls = {
       cert: certificates.file("server.pem"),
       key: certificates.file("server.key"),
@@ -152,7 +154,7 @@ async function writeThrough(
 
 const turn = () => new Promise((resolve) => setTimeout(resolve, 5));
 
-describe.skipIf(binary === undefined)("faults", () => {
+describe.skipIf(cannotRun(noTool("etcd")))("faults", () => {
   test("etcd is killed and restarted: no acknowledged write is lost, and watches see every event once", async () => {
     await using etcd = await EtcdProcess.start({ binary: binary! });
     const storage = await createEtcdStorage({ world, endpoints: [etcd.endpoint] });

@@ -14,11 +14,12 @@ import type { LogFields, Logger, World } from "#lib/base/index.ts";
 import { admin, readWatch, startServer, type TestServer, type WatchReader } from "../integration/apiserver/harness.ts";
 import { samples, type Loose } from "./objects.ts";
 import { nextRequest, type FuzzRequest } from "./requests.ts";
+import { firstSeed } from "../support/seed.ts";
 
 const single = process.env["FUZZ_SEED"];
 const seeds = single
   ? [Number(single)]
-  : Array.from({ length: Number(process.env["FUZZ_SEEDS"] ?? 20) }, (_, i) => i + 1);
+  : Array.from({ length: Number(process.env["FUZZ_SEEDS"] ?? 20) }, (_, i) => firstSeed + i);
 const requestsPerSeed = 400;
 const answerMsMax = 20_000;
 /** Present objects are sent at once. */

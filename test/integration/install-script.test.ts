@@ -6,6 +6,7 @@ import { run } from "#scripts/run.ts";
 import { architecture } from "#app/index.ts";
 import { readRelease } from "#cli/arguments/release.ts";
 import { testFolder } from "../support/test-folder.ts";
+import { cannotRun } from "../support/skip.ts";
 
 const root = testFolder();
 const server = Bun.serve({
@@ -51,7 +52,7 @@ describe("install.sh", () => {
     expect((await install("--from", program, "--sha256", sumOf(echo))).stdout).toBe("[install]");
   });
 
-  test.skipIf(Bun.which("curl") === null)("downloads a release", async () => {
+  test.skipIf(cannotRun(!Bun.which("curl") && "curl is not installed"))("downloads a release", async () => {
     expect((await install("--from", good.url, "--sha256", good.sha256)).stdout).toBe("[install]");
     expect((await install("--from", `${good.url}x`, "--sha256", good.sha256)).stderr).toContain("cannot be read");
   });

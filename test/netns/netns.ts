@@ -11,7 +11,6 @@ import { RouteSocket } from "#lib/netlink/index.ts";
 import { inNetworkNamespace, unshareNetworkNamespace } from "#lib/linux/io.ts";
 
 export const isRoot = process.getuid?.() === 0;
-if (!isRoot) console.log("skipped: tests in network namespaces need root");
 
 const { int, u32, u64, i64, ptr: pointer } = FFIType;
 const libc = dlopen("libc.so.6", {

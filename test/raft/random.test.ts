@@ -2,9 +2,10 @@
 import { expect, test } from "bun:test";
 import { noCounts, RandomHistory } from "./history.ts";
 import type { Counts } from "./history.ts";
+import { firstSeed } from "../support/seed.ts";
 
 const { SEED, SEEDS, FROM } = process.env;
-const first = Number(SEED ?? FROM ?? 1);
+const first = Number(SEED ?? FROM ?? firstSeed);
 const count = SEED === undefined ? Number(SEEDS ?? 150) : 1;
 
 test(`${count} random histories are safe, and all members agree at the end`, () => {

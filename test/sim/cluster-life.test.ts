@@ -7,9 +7,10 @@ import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { findViolations } from "#lab/bench/invariants.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { badImage, ClusterLife, jobImage, workloadResources } from "./cluster-life.ts";
+import { firstSeed } from "../support/seed.ts";
 
 const { SEEDS, FROM } = process.env;
-const seeds = Array.from({ length: Number(SEEDS ?? 2) }, (_, index) => Number(FROM ?? 1) + index);
+const seeds = Array.from({ length: Number(SEEDS ?? 2) }, (_, index) => Number(FROM ?? firstSeed) + index);
 
 const nodeCount = 8;
 const completions = 10;

@@ -1,13 +1,15 @@
 /**
  * Defects that the simulator must find: each mutation breaks a rule of Raft, of the log or of the store by an exact
- * replacement in the source. `scripts/sim-mutations.ts` runs the simulator on each; `mutations.test.ts` checks that each
- * still applies.
+ * replacement in the source. `mutations-apply.test.ts` checks that each still applies. `mutations-found.test.ts` runs
+ * the simulator on those that it finds early, and `scripts/sim-mutations.ts` on all.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface Mutation {
   readonly name: string;
+  /** The simulator needs about 20 seeds or fewer to find the defect. */
+  readonly isFoundEarly?: true;
   readonly edits: readonly Edit[];
 }
 
@@ -41,6 +43,7 @@ const crashing = [
 export const mutations: readonly Mutation[] = [
   {
     name: "acknowledge before fsync",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/log/wal.ts",
@@ -51,6 +54,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "answer before the write is durable",
+    isFoundEarly: true,
     edits: [edit("src/store/raft/state.ts", "state.deferred.push(message);", "state.messages.push(message);")],
   },
   {
@@ -65,20 +69,24 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "vote twice in a term",
+    isFoundEarly: true,
     edits: [
       edit("src/store/raft/election.ts", "(state.vote === none && state.leader === none)", "state.leader === none"),
     ],
   },
   {
     name: "vote for a log that is behind",
+    isFoundEarly: true,
     edits: [edit("src/store/raft/election.ts", "mayVote && isAsUpToDate(end, state.log.end)", "mayVote")],
   },
   {
     name: "forget the vote at a restart",
+    isFoundEarly: true,
     edits: [edit("src/store/raft/raft.ts", "vote: hardState.vote,", "vote: none,")],
   },
   {
     name: "commit entries of past terms by counting",
+    isFoundEarly: true,
     edits: [
       edit("src/store/raft/leader.ts", "state.log.term(index) !== state.term || !", "!"),
       // Otherwise the first entry of the term is sent together with earlier ones, and there is no moment at which only
@@ -88,6 +96,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "serve reads without ReadIndex",
+    isFoundEarly: true,
     edits: [edit("src/store/mvcc/replica.ts", "if (!request.serializable) await this.#options.confirmRead();", "")],
   },
   {
@@ -102,6 +111,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "read before the term's first entry is committed",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/raft/leader.ts",
@@ -169,6 +179,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "forget which proposals were applied",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/consensus/sessions.ts",
@@ -179,6 +190,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "snapshot without sessions",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/snapshot/snapshot-format.ts",
@@ -189,6 +201,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "snapshot without the configuration",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/embedded-member.ts",
@@ -199,6 +212,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "snapshot not synced before it gets its name",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/snapshot/snapshot.ts",
@@ -209,6 +223,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "the log is cut before the snapshot has its name",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/snapshot/snapshot.ts",
@@ -219,6 +234,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a lease expires by a follower's clock",
+    isFoundEarly: true,
     edits: [
       edit("src/store/member/embedded-member.ts", "this.#replica.setPrimary(false);", ""),
       edit("src/store/member/embedded-member.ts", "this.#replica.setPrimary(isLeader);", ""),
@@ -231,6 +247,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a new leader does not renew leases",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/mvcc/replica.ts",
@@ -241,6 +258,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a lease is kept alive while it is being revoked",
+    isFoundEarly: true,
     edits: [edit("src/store/mvcc/replica.ts", "await this.#revoking.get(id);", "")],
   },
   {
@@ -249,6 +267,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a watch skips the revisions that a snapshot replaced",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/mvcc/watch-hub.ts",
@@ -259,6 +278,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "forget that a member has joined",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/log/wal.ts",
@@ -311,6 +331,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "an unfinished write is accepted",
+    isFoundEarly: true,
     edits: [
       edit(
         "src/store/member/log/frame.ts",

@@ -1,6 +1,7 @@
 /** Random simulations. `SEEDS=n` runs more, from `FROM` on. `npm run sim` runs them from the command line. */
 import { expect, test } from "bun:test";
 import { runSimulations, simulate } from "#lab/sim/index.ts";
+import { firstSeed } from "../support/seed.ts";
 
 const { SEEDS, FROM } = process.env;
 const seeds = Number(SEEDS ?? 100);
@@ -19,7 +20,7 @@ test("the same seed gives exactly the same run", () => {
 test(`${seeds} random runs with faults violate no rule`, async () => {
   let output = "";
   const isGood = await runSimulations(
-    { from: Number(FROM ?? 1), seeds, seconds: 6 },
+    { from: Number(FROM ?? firstSeed), seeds, seconds: 6 },
     {
       self: [process.execPath, "scripts/sim.ts"],
       command: "npm run sim -- --seconds 6",

@@ -1,9 +1,11 @@
 import { expect, test } from "bun:test";
-import { accessibilityViolations, findChromium, launchBrowser } from "./browser.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { accessibilityViolations, launchBrowser } from "./browser.ts";
+import { cannotRun, noTool } from "./skip.ts";
 
-const chromium = await findChromium();
+const chromium = cachedTool("chromium");
 
-test.skipIf(!chromium)("axe finds a button without a name", async () => {
+test.skipIf(cannotRun(noTool("chromium")))("axe finds a button without a name", async () => {
   await using browser = await launchBrowser(chromium!);
   const page = await browser.newPage();
   await page.setContent(`<html lang="en"><title>Page</title><main><h1>Page</h1><button></button></main></html>`);

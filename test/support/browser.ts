@@ -4,19 +4,11 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { debianArchitecture, ensureTool } from "#scripts/tools.ts";
+import { debianArchitecture } from "#scripts/tools.ts";
 
 export type { Browser, Page };
 
-/** Path of Chromium. Downloads it if necessary; if that fails, prints why and resolves with undefined. */
-export function findChromium(): Promise<string | undefined> {
-  return ensureTool("chromium").catch((error: Error) => {
-    console.log(`tests with a browser skipped: ${error.message.split("\n")[0]}`);
-    return undefined;
-  });
-}
-
-/** `executablePath` comes from `findChromium`. The browser has the same fonts on every machine. */
+/** `executablePath` is that of the tool `chromium`. The browser has the same fonts on every machine. */
 export function launchBrowser(executablePath: string): Promise<Browser> {
   const root = resolve(executablePath, "../../../..");
   const folders = ["lib", "usr/lib"].map((folder) => join(folder, debianArchitecture));

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { measureProcessorTime } from "#test/support/processor-time.ts";
 import { Budget } from "./values.ts";
 import { Regex } from "./regex.ts";
 
@@ -112,9 +113,9 @@ test.each([
   ["(?i)" + "[b-\u{10fff}]".repeat(1000)],
   ["[^\\pL\\pN]".repeat(1000)],
 ])("quickly rejects a pattern that would take seconds to compile: %.40s", (pattern) => {
-  const start = performance.now();
+  const processorMs = measureProcessorTime();
   expect(problem(pattern)).toStartWith("expression too large");
-  expect(performance.now() - start).toBeLessThan(1000);
+  expect(processorMs()).toBeLessThan(1000);
 });
 
 test("matches texts that need more states than the table can hold", () => {

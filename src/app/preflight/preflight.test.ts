@@ -25,6 +25,7 @@ import { preflight } from "./preflight.ts";
 import { resetNode } from "../offline/reset.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const check = (dataDir: string, more: NodeSettings = {}) =>
   preflight(
@@ -86,7 +87,7 @@ describe("a start that can succeed", () => {
     await check(directory);
     expect(statSync(directory).mode & 0o7777).toBe(0o1755);
   });
-  test.skipIf(process.getuid?.() !== 0)("refuses what another user has prepared", async () => {
+  test.skipIf(cannotRun(noRoot))("refuses what another user has prepared", async () => {
     const directory = testFolder();
     mkdirSync(join(directory, "pki"));
     chownSync(join(directory, "pki"), 65534, 65534);

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testFolder } from "#test/support/test-folder.ts";
 import { findDataDirectory, isOwn } from "./local-node.ts";
 
@@ -30,7 +31,12 @@ test("a directory that another user can write or replace is not trusted", () => 
   expect(isOwn(directory)).toBe(false);
   chmodSync(parent, 0o1777);
   expect([isOwn(directory), isOwn(parent)]).toEqual([true, false]);
-  if (process.getuid?.() !== 0) return;
+});
+
+test.skipIf(cannotRun(noRoot))("a folder of another user is not the own", () => {
+  const directory = join(testFolder(), "node");
+  mkdirSync(directory, { mode: 0o700 });
+  expect(isOwn(directory)).toBe(true);
   chownSync(directory, 54_321, 54_321);
   expect(isOwn(directory)).toBe(false);
 });

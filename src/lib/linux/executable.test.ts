@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun } from "#test/support/skip.ts";
 import { assemble, type Call } from "./executable.ts";
 
 const emulators = { x64: "qemu-x86_64-static", arm64: "qemu-aarch64-static" };
@@ -16,7 +17,7 @@ const calls: readonly Call[] = [
 for (const architecture of ["x64", "arm64"] as const) {
   const emulator = Bun.which(emulators[architecture]);
   const runner = process.arch === architecture ? [] : emulator && [emulator];
-  test.skipIf(!runner)(
+  test.skipIf(cannotRun(!runner && "QEMU for the other architecture is not installed"))(
     `a program for ${architecture} runs (on another processor with ${emulators[architecture]})`,
     () => {
       const path = join(testFolder("/var/tmp"), "program");

@@ -1,6 +1,6 @@
 /** rtnetlink and nf_tables against the kernel, in a namespace of the test's own. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { isRoot, TestNamespace } from "#test/netns/netns.ts";
+import { TestNamespace } from "#test/netns/netns.ts";
 import {
   forgetConnections,
   isErrno,
@@ -13,6 +13,7 @@ import {
   RTPROT_KUBUN,
   writeSysctl,
 } from "./index.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 function errorOf(body: () => unknown): Error {
   try {
@@ -23,7 +24,7 @@ function errorOf(body: () => unknown): Error {
   throw new Error("did not throw");
 }
 
-describe.skipIf(!isRoot)("kernel", () => {
+describe.skipIf(cannotRun(noRoot))("kernel", () => {
   let here: TestNamespace;
   let route: RouteSocket;
   let tables: NftSocket;

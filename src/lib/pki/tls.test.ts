@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { createAuthority, issueCertificate } from "./certificate.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun } from "#test/support/skip.ts";
 
 const directory = testFolder();
 
@@ -20,22 +21,24 @@ const client = await issueCertificate(ca, {
 });
 
 const openssl = Bun.which("openssl");
-if (!openssl) console.log("skipped: there is no openssl");
 
-test.skipIf(!openssl)("OpenSSL verifies them strictly, each for its purpose only", () => {
-  const file = (name: string, text: string) => {
-    writeFileSync(join(directory, name), text);
-    return join(directory, name);
-  };
-  const caFile = file("ca.pem", ca.certificate);
-  const verify = (certificate: string, purpose: string) =>
-    Bun.spawnSync([openssl!, "verify", "-x509_strict", "-purpose", purpose, "-CAfile", caFile, certificate]).exitCode;
-  const serverFile = file("server.pem", server.certificate);
-  const clientFile = file("client.pem", client.certificate);
-  expect([verify(serverFile, "sslserver"), verify(clientFile, "sslclient")]).toEqual([0, 0]);
-  expect(verify(serverFile, "sslclient")).not.toBe(0);
-  expect(verify(clientFile, "sslserver")).not.toBe(0);
-});
+test.skipIf(cannotRun(!openssl && "openssl is not installed"))(
+  "OpenSSL verifies them strictly, each for its purpose only",
+  () => {
+    const file = (name: string, text: string) => {
+      writeFileSync(join(directory, name), text);
+      return join(directory, name);
+    };
+    const caFile = file("ca.pem", ca.certificate);
+    const verify = (certificate: string, purpose: string) =>
+      Bun.spawnSync([openssl!, "verify", "-x509_strict", "-purpose", purpose, "-CAfile", caFile, certificate]).exitCode;
+    const serverFile = file("server.pem", server.certificate);
+    const clientFile = file("client.pem", client.certificate);
+    expect([verify(serverFile, "sslserver"), verify(clientFile, "sslclient")]).toEqual([0, 0]);
+    expect(verify(serverFile, "sslclient")).not.toBe(0);
+    expect(verify(clientFile, "sslserver")).not.toBe(0);
+  },
+);
 
 test("both ends of a TLS connection accept them", async () => {
   const tls = { ca: ca.certificate, requestCert: true, rejectUnauthorized: true };

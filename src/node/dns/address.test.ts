@@ -9,10 +9,11 @@ import { RouteSocket } from "#lib/netlink/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
-import { isRoot, SocketError, TestNamespace } from "#test/netns/netns.ts";
+import { SocketError, TestNamespace } from "#test/netns/netns.ts";
 import { service } from "#test/netns/objects.ts";
 import { createDns, destroyDns } from "./dns.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });
 const address = "10.43.0.10";
@@ -33,7 +34,7 @@ async function ask(from: TestNamespace, name: string): Promise<string[]> {
   }
 }
 
-describe.skipIf(!isRoot)("DNS address", () => {
+describe.skipIf(cannotRun(noRoot))("DNS address", () => {
   let home: number;
   let directory: string;
   let node: TestNamespace;

@@ -1,15 +1,14 @@
 /** Pods with addresses of both IP families on real wires, in namespaces of the test's own. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { codeOf, connectMachines, isRoot, TestNamespace } from "#test/netns/netns.ts";
+import { codeOf, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
-import { kernelHas, NftSocket, readSysctl, RouteSocket, RTPROT_KUBUN, writeSysctl } from "#lib/netlink/index.ts";
+import { NftSocket, readSysctl, RouteSocket, RTPROT_KUBUN, writeSysctl } from "#lib/netlink/index.ts";
 import type { AttachRequest } from "./types.ts";
 import { createPodNetwork, type NodePodNetwork } from "./network.ts";
-
-if (!kernelHas("IPv6")) console.log("skipped: pods with IPv6, which this kernel lacks");
 
 const world = createSystemWorld({ level: "error" });
 const podCidrs = ["10.42.0.0/24,fd00:42::/64", "10.42.1.0/24,fd00:42:0:1::/64"] as const;
@@ -52,7 +51,7 @@ function reach(client: TestNamespace, address: string, server: TestNamespace, po
 const hostPort = (port: number, hostIp = "") =>
   [{ protocol: "TCP", containerPort: 80, hostPort: port, hostIp }] as const;
 
-describe.skipIf(!isRoot || !kernelHas("IPv6"))("pod network with two IP families", () => {
+describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", () => {
   beforeEach(async () => {
     cleanUp = new DisposableStack();
     const home = openSync("/proc/thread-self/ns/net", "r");

@@ -6,10 +6,11 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { nft, NftBatch, NftSocket, readSysctl, RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
-import { codeOf, connectMachines, isRoot, TestNamespace } from "#test/netns/netns.ts";
+import { codeOf, connectMachines, TestNamespace } from "#test/netns/netns.ts";
 import { createPodNetwork, type NodePodNetwork } from "./network.ts";
 import type { AttachRequest } from "./types.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });
 const clusterCidr = "10.42.0.0/16";
@@ -78,7 +79,7 @@ const tcp = (containerPort: number, hostPort: number, hostIp = ""): AttachReques
   hostIp,
 });
 
-describe.skipIf(!isRoot)("pod network", () => {
+describe.skipIf(cannotRun(noRoot))("pod network", () => {
   beforeEach(async () => {
     cleanUp = [];
     directory = testFolder();

@@ -6,8 +6,9 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { ipBytes } from "#lib/base/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
-import { codeOf, connectMachines, isRoot, type Listener, TestNamespace } from "#test/netns/netns.ts";
+import { codeOf, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import { PolicyPlanner } from "./planner.ts";
 import { NftPolicyTable } from "./nft-policy-table.ts";
@@ -21,7 +22,7 @@ interface TestPod {
   readonly ip: string;
 }
 
-describe.skipIf(!isRoot)("policies in the kernel", () => {
+describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
   let home: number;
   let node: TestNamespace;
   let network: NodePodNetwork;

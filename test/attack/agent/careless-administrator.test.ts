@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 
 function node(n: number): Cluster {
@@ -12,7 +13,7 @@ function node(n: number): Cluster {
   return new Cluster(flags, { bind: `127.0.0.${n}` });
 }
 
-describe.skipIf(obstacle !== undefined)("a careless administrator of one server", () => {
+describe.skipIf(cannotRun(obstacle))("a careless administrator of one server", () => {
   const first = node(1);
   const second = node(2);
   const third = node(3);

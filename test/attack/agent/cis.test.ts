@@ -10,11 +10,12 @@ import { connect } from "node:tls";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { busyboxImage, importBusybox } from "../../e2e/images.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
+import { cannotRun } from "../../support/skip.ts";
 
 const ports = { api: 6443, kubelet: 10250, peers: 2380, etcd: 2379 } as const;
 const weakSuites = ["ECDHE-ECDSA-AES128-SHA", "ECDHE-ECDSA-AES256-SHA"];
 
-describe.skipIf(obstacle !== undefined)("CIS benchmark", () => {
+describe.skipIf(cannotRun(obstacle))("CIS benchmark", () => {
   const node = new Cluster();
   let cluster: AttackedCluster;
   const pki = (file: string) => readFileSync(join(node.dataDirectory, "pki", file), "utf8");

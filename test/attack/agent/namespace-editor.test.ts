@@ -4,13 +4,14 @@ import { readFileSync } from "node:fs";
 import { service } from "../../integration/apiserver/fixtures.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { AttackedCluster, other, type Send } from "./attacked-cluster.ts";
+import { cannotRun } from "../../support/skip.ts";
 
 const mergePatchType = "application/merge-patch+json";
 
 const residentMiB = (pid: number): number =>
   Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
 
-describe.skipIf(obstacle !== undefined)("a namespace editor", () => {
+describe.skipIf(cannotRun(obstacle))("a namespace editor", () => {
   const node = new Cluster(["--runtime", "simulated", "--disable", "proxy,dns"]);
   let cluster: AttackedCluster;
   let editor: Send;

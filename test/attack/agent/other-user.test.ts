@@ -6,6 +6,7 @@ import { Cluster, obstacle, run } from "../../e2e/harness.ts";
 import { buildSelf, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testFolder } from "../../support/test-folder.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { type Targets, userAttacks } from "./on-node/attacks.ts";
 
@@ -13,7 +14,7 @@ const user = 4242;
 const nodePort = 30123;
 const secret = "correct-horse";
 
-describe.skipIf(obstacle !== undefined)("another user of the machine", () => {
+describe.skipIf(cannotRun(obstacle))("another user of the machine", () => {
   /** Of the attacker. It has the programs, because the repository may be in a folder that he may not enter. */
   const home = testFolder();
   const agent = join(home, "agent");

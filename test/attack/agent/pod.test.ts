@@ -6,6 +6,7 @@ import { RouteSocket } from "#lib/netlink/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { buildSelf, busyboxImage, importBusybox, selfImage } from "../../e2e/images.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster, other } from "./attacked-cluster.ts";
 import type { PodAttack, Targets } from "./in-pod/attack.ts";
 import { kernelAttacks } from "./in-pod/kernel.ts";
@@ -15,7 +16,7 @@ const nodeAddress = "192.0.2.10";
 const processesMax = 100;
 const program = join(import.meta.dir, "in-pod");
 
-describe.skipIf(obstacle !== undefined)("a pod", () => {
+describe.skipIf(cannotRun(obstacle))("a pod", () => {
   // The other tests use 127.0.0.1, which pods cannot reach.
   const node = new Cluster(["--pod-max-pids", `${processesMax}`], { bind: nodeAddress });
   const secretFile = join(node.dataDirectory, "pki/ca.key");

@@ -9,6 +9,7 @@ import { PeerFrameQueue } from "#store/member/peers/peer-frame.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { newKeyAndRequest } from "../../support/certificate-request.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { fetchAs, joinAs, type Joined } from "./joining.ts";
 
@@ -19,7 +20,7 @@ interface Pair {
   readonly key: string;
 }
 
-describe.skipIf(obstacle !== undefined)("a stolen node", () => {
+describe.skipIf(cannotRun(obstacle))("a stolen node", () => {
   const server = new Cluster(["--node-name", "n1", "--runtime", "simulated", "--disable", "proxy,dns"]);
   const read = (file: string) => readFileSync(join(server.dataDirectory, "pki", file), "utf8");
   const newToken = async (role: string) => (await server.cli(["token", "create", "--role", role])).stdout.trim();

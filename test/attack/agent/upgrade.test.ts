@@ -7,6 +7,7 @@ import { clusterPaths } from "#store/cluster/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { ask } from "../../e2e/node-facts.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { fetchAs, joinAs, type Joined } from "./joining.ts";
 
@@ -18,7 +19,7 @@ const sizeBytes = JSON.stringify(content).length;
 const uploadPath = `${upgradeBinaries}/${sha256}?offset=0&size=${sizeBytes}`;
 const request = { binaries: [{ architecture, sha256, sizeBytes }], timeoutMs: 1000, settleMs: 0 };
 
-describe.skipIf(obstacle !== undefined)("an upgrade", () => {
+describe.skipIf(cannotRun(obstacle))("an upgrade", () => {
   const server = new Cluster(["--node-name", "n1", "--runtime", "simulated", "--disable", "proxy,dns"]);
   let cluster: AttackedCluster;
   let stolen: Joined;

@@ -9,6 +9,7 @@ import { workerGroup } from "#apiserver/index.ts";
 import { clusterPaths, renewalText } from "#store/cluster/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun } from "../../support/skip.ts";
 import { AttackedCluster } from "./attacked-cluster.ts";
 import { type Changes, fetchAs, joinAs, type Joined, joinRequest, publicKeyIn, sendJoin } from "./joining.ts";
 
@@ -18,7 +19,7 @@ function node(n: number): Cluster {
   });
 }
 
-describe.skipIf(obstacle !== undefined)("the holder of a worker's token", () => {
+describe.skipIf(cannotRun(obstacle))("the holder of a worker's token", () => {
   const first = node(1);
   const second = node(2);
   const read = (of: Cluster, file: string) => readFileSync(join(of.dataDirectory, "pki", file), "utf8");

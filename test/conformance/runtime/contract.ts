@@ -16,6 +16,7 @@ import {
   type SandboxConfig,
 } from "#node/runtime/index.ts";
 import { type Check, checkPodFeatures } from "./pod-features.ts";
+import { cannotRun, type Obstacle } from "../../support/skip.ts";
 
 export interface RuntimeHarness {
   readonly runtime: Runtime;
@@ -158,7 +159,7 @@ export interface ContractOptions {
   /** Containers are real processes; without, what needs them is skipped. */
   readonly processes: boolean;
   /** Why the runtime cannot run here. */
-  readonly obstacle?: string | undefined;
+  readonly obstacle?: Obstacle;
   /** Titles of checks that the runtime is known to fail. They are not run. */
   readonly gaps?: readonly string[];
   /** For this runtime only. */
@@ -181,8 +182,7 @@ export function runtimeContract(
     let harness: RuntimeHarness | undefined;
 
     beforeAll(async () => {
-      if (obstacle === undefined) harness = await createHarness();
-      else console.log(`skipped: the ${name} runtime cannot run here: ${obstacle}`);
+      if (!obstacle) harness = await createHarness();
     });
 
     afterAll(async () => {
@@ -191,7 +191,8 @@ export function runtimeContract(
 
     /** A test with a sandbox of its own; `real` ones need processes. */
     function check(title: string, kind: "any" | "real", body: (context: Context) => Promise<void>): void {
-      test.skipIf(obstacle !== undefined || (kind === "real" && !processes))(title, async () => {
+      if (kind === "real" && !processes) return;
+      test.skipIf(cannotRun(obstacle))(title, async () => {
         const context = new Context(harness!);
         try {
           if (gaps.includes(title)) context.lacks();
@@ -284,12 +285,7 @@ export function runtimeContract(
           return containerId;
         };
         expect((await rejection(start(0))).type).toBe("StartFailed");
-        // A busy machine may take longer to start a container than the fence lasts.
-        let started: string | undefined;
-        for (let attempt = 1; started === undefined; attempt++) {
-          await runtime.extendFence(id, runtime.fenceClockMs() + 200 * 2 ** attempt);
-          started = await start(attempt).catch(() => undefined);
-        }
+        const started = await startBeforeFence(runtime, id, start);
         expect(await untilExited(runtime, started)).toMatchObject({ exitCode: 137, reason: "Fenced" });
         expect((await rejection(start(99))).type).toBe("StartFailed");
       },
@@ -779,5 +775,27 @@ export class Context {
 
   async dispose(): Promise<void> {
     for (const id of this.#sandboxes.keys()) await this.runtime.removeSandbox(id);
+  }
+}
+
+/**
+ * Extends the fence of the sandbox by a short time, and resolves with the result of `start`. A busy machine may take
+ * longer to start a container than the fence lasts. Only in that case does `start` get another attempt, with a longer
+ * fence; every other error rejects.
+ */
+export async function startBeforeFence<T>(
+  runtime: RuntimeHarness["runtime"],
+  sandboxId: string,
+  start: (attempt: number) => Promise<T>,
+): Promise<T> {
+  const attemptsMax = 7;
+  for (let attempt = 1; ; attempt++) {
+    const fenceMs = runtime.fenceClockMs() + 200 * 2 ** attempt;
+    await runtime.extendFence(sandboxId, fenceMs);
+    try {
+      return await start(attempt);
+    } catch (error) {
+      if (runtime.fenceClockMs() < fenceMs || attempt === attemptsMax) throw error;
+    }
   }
 }

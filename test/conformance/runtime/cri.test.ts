@@ -1,7 +1,7 @@
 import { expect } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ensureTool } from "#scripts/tools.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createCriRuntime, destroyCriRuntime } from "#node/runtime/io.ts";
 import { Containerd } from "../../support/containerd.ts";
@@ -11,17 +11,17 @@ import { createLoopbackNetwork, testAgentCommand, testImage } from "./embedded-h
 import { containersObstacle, createBusyboxRoot } from "./packages.ts";
 import type { Check } from "./pod-features.ts";
 import { testFolder } from "../../support/test-folder.ts";
+import { noTool } from "../../support/skip.ts";
 
-const noContainers = containersObstacle();
-const program = noContainers ? undefined : await ensureTool("containerd").catch(() => undefined);
-const obstacle = noContainers ?? (program ? undefined : "apt cannot fetch containerd and runc");
+const program = cachedTool("containerd");
+const obstacle = containersObstacle() || noTool("containerd");
 
 /** containerd lets the process run when its client has gone. Probes have a time limit, which it enforces. */
 const gaps = ["closing an exec kills its process, and not the container"];
 
 runtimeContract("cri", { processes: true, obstacle, gaps, moreChecks }, async () => {
   const directory = testFolder("/var/tmp");
-  const containerd = await Containerd.start(program!, testImage, readFileSync(createBusyboxRoot(directory)!));
+  const containerd = await Containerd.start(program!, testImage, readFileSync(createBusyboxRoot(directory)));
   const world = createSystemWorld({ level: "error" });
   const state = join(directory, "state");
   const network = createLoopbackNetwork();

@@ -8,14 +8,12 @@ import { createLoopbackNetwork, testImage } from "./embedded-harness.ts";
 import { containersObstacle, createBusyboxRoot } from "./packages.ts";
 import { testFolder } from "../../support/test-folder.ts";
 
-const obstacle = process.env.DOCKER_HOST
-  ? containersObstacle()
-  : "there is no DOCKER_HOST; run this with scripts/with-docker.sh";
+const obstacle =
+  containersObstacle() || (!process.env.DOCKER_HOST && "there is no DOCKER_HOST; npm test -- FILE starts a daemon");
 
 runtimeContract("docker", { processes: true, obstacle }, async () => {
   const directory = testFolder("/var/tmp");
   const root = createBusyboxRoot(directory);
-  if (!root) throw new Error("there is no busybox to run");
   const Docker = (await import("dockerode")).default;
   const api = new Docker();
   const [repo, tag] = testImage.split(":");

@@ -60,7 +60,6 @@ export async function createEmbeddedHarness(options: EmbeddedHarnessOptions = {}
   const { diskBytes } = options;
   if (diskBytes !== undefined) mount({ source: "tmpfs", target: directory, type: "tmpfs", data: `size=${diskBytes}` });
   const root = createBusyboxRoot(directory);
-  if (!root) throw new Error("there is no busybox to run");
   const cgroupRoot = directory.split("/").at(-1)!;
   const network = createLoopbackNetwork();
   const create = () =>

@@ -1,59 +1,14 @@
-/** Programs that tests need and a machine may lack: from PATH, or unpacked from Debian's archive into a cache directory. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** What tests with real containers need. */
 import { join } from "node:path";
+import { cachedTool } from "#scripts/tools.ts";
+import { noRoot, noTool, type Obstacle } from "../../support/skip.ts";
 
-const cacheDirectory = join(tmpdir(), "kubun-test-packages");
+export const containersObstacle = (): Obstacle => noRoot || noTool("busybox");
 
-/** Path of the program, or undefined when it cannot be had; the reason is printed. */
-export function findProgram(options: {
-  readonly name: string;
-  readonly package: string;
-  readonly path: string;
-}): string | undefined {
-  const cached = join(cacheDirectory, options.package, options.path);
-  if (existsSync(cached)) return cached;
-  const unpacked = download(options.package);
-  if (unpacked && existsSync(join(unpacked, options.path))) return join(unpacked, options.path);
-  const installed = Bun.which(options.name);
-  if (!installed)
-    console.log(`skipped: ${options.name} is not installed and package ${options.package} cannot be fetched`);
-  return installed ?? undefined;
-}
-
-function download(name: string): string | undefined {
-  if (!Bun.which("apt-get") || !Bun.which("dpkg")) return undefined;
-  mkdirSync(cacheDirectory, { recursive: true });
-  const directory = mkdtempSync(join(cacheDirectory, "download-"));
-  const fetched = Bun.spawnSync(["apt-get", "download", name], { cwd: directory, stdout: "ignore", stderr: "ignore" });
-  const file = readdirSync(directory).find((entry) => entry.endsWith(".deb"));
-  if (!fetched.success || !file) return undefined;
-  const root = join(directory, "root");
-  if (!Bun.spawnSync(["dpkg", "-x", join(directory, file), root]).success) return undefined;
-  const target = join(cacheDirectory, name);
-  try {
-    renameSync(root, target);
-  } catch {
-    // Another test process was quicker.
-  }
-  return existsSync(target) ? target : root;
-}
-
-/** Why tests with real containers cannot run here; printed, so that what is skipped says why. */
-export function containersObstacle(): string | undefined {
-  if (process.getuid?.() === 0) return findBusybox() === undefined ? "there is no busybox to run" : undefined;
-  console.log("skipped: containers need root");
-  return "containers need root";
-}
-
-function findBusybox(): string | undefined {
-  return findProgram({ name: "busybox", package: "busybox-static", path: "bin/busybox" });
-}
-
-/** A root file system with busybox in it, as tar; undefined (with the reason printed) when busybox cannot be had. */
-export function createBusyboxRoot(directory: string): string | undefined {
-  const busybox = findBusybox();
-  if (!busybox) return undefined;
+/** The path of a tar archive in `directory`, with a root file system with busybox. Throws if busybox is not downloaded. */
+export function createBusyboxRoot(directory: string): string {
+  const busybox = cachedTool("busybox");
+  if (!busybox) throw new Error("busybox is not downloaded");
   const root = join(directory, "busybox-root");
   const script = `
     set -e

@@ -7,9 +7,11 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { createEtcdStorage, serveEtcd } from "#store/etcd/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { etcdStatus } from "../../etcd/status.ts";
-import { EtcdProcess, toolOrReason } from "../../etcd/etcd-process.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { EtcdProcess } from "../../etcd/etcd-process.ts";
 import { createTestWorld } from "./harness.ts";
 import { storageSuite } from "./suite.ts";
+import { cannotRun, noTool } from "../../support/skip.ts";
 
 setDefaultTimeout(60_000);
 /** Tests advance the clock by more than necessary; with a real clock this wait is long enough. */
@@ -17,7 +19,7 @@ const waitMsMax = 10_000;
 /** Tests go to 9 s of a lease's 10 s. A real clock also runs during their calls, so the waits leave room for those. */
 const waitShare = 2 / 3;
 
-const binary = await toolOrReason("etcd");
+const binary = cachedTool("etcd");
 const world = { ...createSystemWorld({ level: "error" }), log: createTestWorld().log };
 
 storageSuite("memory, through the etcd API", async () => {
@@ -38,7 +40,7 @@ storageSuite("memory, through the etcd API", async () => {
 });
 
 if (binary === undefined) {
-  test.skipIf(true)("storage: external etcd", () => {});
+  test.skipIf(cannotRun(noTool("etcd")))("storage: external etcd", () => {});
 } else {
   storageSuite("external etcd", async () => {
     const etcd = await EtcdProcess.start({ binary });

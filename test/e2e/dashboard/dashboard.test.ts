@@ -1,25 +1,21 @@
 /** The dashboard of the compiled binary, in Chromium. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
-import {
-  accessibilityViolations,
-  type Browser,
-  findChromium,
-  launchBrowser,
-  type Page,
-} from "../../support/browser.ts";
+import { cachedTool } from "#scripts/tools.ts";
+import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
+import { cannotRun, noTool } from "../../support/skip.ts";
 import { type Cluster, obstacle } from "../harness.ts";
 import { type DashboardCommand, goTo, serverOrigin, startCommand, startShop, type Visit, visit } from "./sample.ts";
 import { Person, tasks } from "./tasks.ts";
 
-const chromium = obstacle ? undefined : await findChromium();
+const chromium = cachedTool("chromium");
 
 /** Live data can remove an element while axe looks at it. A real violation is found again. */
 async function expectAccessible(page: Page): Promise<void> {
   if ((await accessibilityViolations(page)).length > 0) expect(await accessibilityViolations(page)).toEqual([]);
 }
 
-describe.skipIf(!chromium)("the dashboard", () => {
+describe.skipIf(cannotRun(obstacle, noTool("chromium")))("the dashboard", () => {
   let cluster: Cluster;
   let browser: Browser;
   let command: DashboardCommand;

@@ -7,6 +7,7 @@ import { type ExtensionProcess, startExtension } from "../../extension/process.t
 import { issue, listenLocally, testPki } from "./certificates.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 import { kubectls, openKubectl } from "./kubectl.ts";
+import { cannotRun } from "../../support/skip.ts";
 
 const apiServices = "/apis/apiregistration.k8s.io/v1/apiservices";
 const wardle = "/apis/wardle.example.com/v1alpha1";
@@ -235,7 +236,7 @@ describe("the group of an extension server", () => {
   });
 });
 
-test.skipIf(kubectls.length === 0).each(kubectls)(
+test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).each(kubectls)(
   "%s uses the group like a built-in one",
   async (kubectl) => {
     await register("metrics.k8s.io", "v1beta1");

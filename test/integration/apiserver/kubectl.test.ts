@@ -5,8 +5,7 @@ import { join } from "node:path";
 import { deployment, serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
-
-if (kubectls.length === 0) console.log("kubectl.test.ts: skipped, there is no kubectl on the PATH");
+import { cannotRun } from "../../support/skip.ts";
 
 let api: TestServer;
 let client: Kubectl;
@@ -23,7 +22,7 @@ afterAll(async () => {
   await api[Symbol.asyncDispose]();
 });
 
-test.skipIf(kubectls.length === 0).each(kubectls)(
+test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).each(kubectls)(
   "%s creates, changes, reads and deletes",
   async (kubectl) => {
     const run = (...args: string[]) => client.run(kubectl, ...args);

@@ -1,5 +1,6 @@
 /** Users of OpenID Connect issuers, against a real HTTPS server, with hostile tokens. */
 import { describe, expect, test } from "bun:test";
+import { measureProcessorTime } from "../../support/processor-time.ts";
 import { createHmac } from "node:crypto";
 import { exportSPKI, importJWK } from "jose";
 import { type AccessSettings, defaultAccess } from "#apiserver/access-settings.ts";
@@ -138,9 +139,9 @@ describe("a token of an OpenID Connect issuer", () => {
     await using api = await startWith(slow);
     const groups = Array.from({ length: 20_000 }, (_, index) => `group-${index}`);
     const token = await issuer.sign({ groups });
-    const start = performance.now();
+    const processorMs = measureProcessorTime();
     expect(await problemOf(api, token)).toContain("take too long");
-    expect(performance.now() - start).toBeLessThan(5_000);
+    expect(processorMs()).toBeLessThan(5_000);
   });
 });
 

@@ -11,16 +11,16 @@ import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
 import { testFolder } from "../../support/test-folder.ts";
 import { freePort } from "../../support/free-ports.ts";
+import { cannotRun, noTool } from "../../support/skip.ts";
 
 const program = builtSampleApiServer();
 const etcd = cachedTool("etcd");
-const missing = !program ? "bun scripts/sample-apiserver.ts has not built it" : !etcd ? "there is no etcd" : undefined;
-if (missing) console.log(`sample-apiserver.test.ts: skipped, ${missing}`);
+const notBuilt = !program && "only bun scripts/sample-apiserver.ts builds the sample API server, which takes minutes";
 
 const nowMs = Date.now();
 const apiService = "v1alpha1.wardle.example.com";
 
-describe.skipIf(missing !== undefined || kubectls.length === 0)("upstream's sample API server", () => {
+describe.skipIf(cannotRun(notBuilt, noTool("etcd"), noTool("kubectl")))("upstream's sample API server", () => {
   const folder = testFolder();
   const children: Bun.Subprocess[] = [];
   let api: TestServer;

@@ -22,9 +22,10 @@ import {
   sha256,
   tarOf,
 } from "../../support/registry.ts";
+import { cannotRun, noRoot } from "../../support/skip.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
 
-describe.skipIf(process.getuid?.() !== 0)("images of the cluster", () => {
+describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
   const world = createSystemWorld({ level: "error" });
   let api: TestServer;
   const nodes = new Map<string, ReturnType<typeof startNode>>();

@@ -17,8 +17,9 @@ import type { Runtime } from "#node/runtime/index.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "../../conformance/runtime/embedded-harness.ts";
 import { containersObstacle } from "../../conformance/runtime/packages.ts";
 import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
+import { cannotRun } from "../../support/skip.ts";
 
-const canRun = containersObstacle() === undefined;
+const canRun = !cannotRun(containersObstacle());
 const nodeName = "embedded-1";
 const world = createSystemWorld({ level: "error" });
 let harness: EmbeddedHarness;

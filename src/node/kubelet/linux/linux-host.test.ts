@@ -15,9 +15,7 @@ import { join } from "node:path";
 import type { VolumeFile } from "../host.ts";
 import { createLinuxHost } from "./linux-host.ts";
 import { testFolder } from "#test/support/test-folder.ts";
-
-const isRoot = process.getuid?.() === 0;
-if (!isRoot) console.log("skipped: owners and mounts need root");
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 let directory: string;
 let host: ReturnType<typeof createLinuxHost>;
@@ -94,7 +92,7 @@ describe("volumes that are written atomically", () => {
     }
   });
 
-  test.skipIf(!isRoot)("have the owner of the volume", async () => {
+  test.skipIf(cannotRun(noRoot))("have the owner of the volume", async () => {
     const volume = join(directory, "owned");
     await host.writeVolume(volume, [file("a", "1", 0o440)], { uid: 1000, gid: 2000 });
     const { uid, gid } = statSync(join(volume, "a"));
@@ -126,7 +124,7 @@ describe("subpaths", () => {
     await expect(host.resolveBelow(root, "dangling")).rejects.toThrow("dangling");
   });
 
-  test.skipIf(!isRoot)("stay in the volume while a container replaces directories by links", async () => {
+  test.skipIf(cannotRun(noRoot))("stay in the volume while a container replaces directories by links", async () => {
     const root = join(directory, "swapped");
     const outside = join(directory, "elsewhere");
     for (const path of [join(root, "d/sub"), join(outside, "sub")]) mkdirSync(path, { recursive: true });
@@ -168,40 +166,46 @@ test("host paths are checked, and created if their type says so", async () => {
   await host.prepareHostPath("/dev/null", "CharDevice");
 });
 
-test.skipIf(!isRoot)("memory volumes are mounted once with a size limit, and unmounted with their tree", async () => {
-  const path = join(directory, "memory", "volume");
-  await host.makeDirectory(path, 0o777);
-  await host.mountTmpfs(path, { sizeBytes: 1024 * 1024 });
-  await host.mountTmpfs(path, { sizeBytes: 1024 * 1024 });
-  const mounts = () =>
-    readFileSync("/proc/self/mountinfo", "utf8")
-      .split("\n")
-      .filter((line) => line.includes(path));
-  expect(mounts()).toHaveLength(1);
-  expect(mounts()[0]).toContain("tmpfs");
-  expect(modeOf(path)).toBe("777");
-  expect(() => writeFileSync(join(path, "big"), new Uint8Array(2 * 1024 * 1024))).toThrow("ENOSPC");
-  await host.removeTree(join(directory, "memory"));
-  expect(mounts()).toEqual([]);
-  expect(() => lstatSync(path)).toThrow("ENOENT");
-});
+test.skipIf(cannotRun(noRoot))(
+  "memory volumes are mounted once with a size limit, and unmounted with their tree",
+  async () => {
+    const path = join(directory, "memory", "volume");
+    await host.makeDirectory(path, 0o777);
+    await host.mountTmpfs(path, { sizeBytes: 1024 * 1024 });
+    await host.mountTmpfs(path, { sizeBytes: 1024 * 1024 });
+    const mounts = () =>
+      readFileSync("/proc/self/mountinfo", "utf8")
+        .split("\n")
+        .filter((line) => line.includes(path));
+    expect(mounts()).toHaveLength(1);
+    expect(mounts()[0]).toContain("tmpfs");
+    expect(modeOf(path)).toBe("777");
+    expect(() => writeFileSync(join(path, "big"), new Uint8Array(2 * 1024 * 1024))).toThrow("ENOSPC");
+    await host.removeTree(join(directory, "memory"));
+    expect(mounts()).toEqual([]);
+    expect(() => lstatSync(path)).toThrow("ENOENT");
+  },
+);
 
-test.skipIf(!isRoot)("fsGroup owns a tree, also behind a link, but not the targets of its links", async () => {
-  const root = join(directory, "group");
-  mkdirSync(join(root, "sub"), { recursive: true });
-  writeFileSync(join(root, "sub/file"), "");
-  chmodSync(join(root, "sub/file"), 0o600);
-  const outside = join(directory, "outside");
-  writeFileSync(outside, "");
-  symlinkSync(outside, join(root, "link"));
-  await host.setGroup(root, 4321);
-  expect([statSync(root).gid, modeOf(join(root, "sub"))]).toEqual([4321, "2775"]);
-  expect([statSync(join(root, "sub/file")).gid, modeOf(join(root, "sub/file"))]).toEqual([4321, "660"]);
-  expect(statSync(outside).gid).toBe(0);
-  symlinkSync(root, join(directory, "group-link"));
-  await host.setGroup(join(directory, "group-link"), 4322);
-  expect([statSync(join(root, "sub/file")).gid, statSync(outside).gid]).toEqual([4322, 0]);
-});
+test.skipIf(cannotRun(noRoot))(
+  "fsGroup owns a tree, also behind a link, but not the targets of its links",
+  async () => {
+    const root = join(directory, "group");
+    mkdirSync(join(root, "sub"), { recursive: true });
+    writeFileSync(join(root, "sub/file"), "");
+    chmodSync(join(root, "sub/file"), 0o600);
+    const outside = join(directory, "outside");
+    writeFileSync(outside, "");
+    symlinkSync(outside, join(root, "link"));
+    await host.setGroup(root, 4321);
+    expect([statSync(root).gid, modeOf(join(root, "sub"))]).toEqual([4321, "2775"]);
+    expect([statSync(join(root, "sub/file")).gid, modeOf(join(root, "sub/file"))]).toEqual([4321, "660"]);
+    expect(statSync(outside).gid).toBe(0);
+    symlinkSync(root, join(directory, "group-link"));
+    await host.setGroup(join(directory, "group-link"), 4322);
+    expect([statSync(join(root, "sub/file")).gid, statSync(outside).gid]).toEqual([4322, 0]);
+  },
+);
 
 test("files are read up to a limit, and missing files give undefined", async () => {
   await host.writeFile(join(directory, "f/x"), "0123456789", 0o666);

@@ -24,6 +24,7 @@ import { NftDataplane } from "./nftables.ts";
 import { createProxy, type Proxy } from "../proxy.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noIpv6, noRoot } from "#test/support/skip.ts";
 
 const world = createSystemWorld({ level: "error" });
 const addressesByFamily = {
@@ -70,8 +71,9 @@ let proxy: Proxy;
 let cleanUp: Disposable[];
 
 const iptablesObstacle = isRoot ? await IptablesDataplane.obstacle("IPv4") : undefined;
-if (iptablesObstacle !== undefined) console.log(`skipped: the iptables dataplane, since ${iptablesObstacle}`);
-if (!kernelHas("IPv6")) console.log("skipped: the dataplanes of IPv6, which this kernel lacks");
+// These calls report the variants that `runnable` leaves out.
+cannotRun(iptablesObstacle);
+cannotRun(noIpv6);
 const runnable = ipFamilies
   .filter(kernelHas)
   .flatMap((family) =>
@@ -154,7 +156,7 @@ function talk(client: TestNamespace, address: string, port: number, listener: Li
   return accepted.peer;
 }
 
-describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, family }) => {
+describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", ({ name, family }) => {
   const { clusterCidr, podCidr, gateway, serviceCidr, vip, otherVip, external, sourceRanges } =
     addressesByFamily[family];
   const { node: nodeAddress, outside: outsideAddress } = addressesByFamily[family];
@@ -226,27 +228,28 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
     expect(talk(machine, nodeAddress, 30080, listener)).toBe(outsideAddress);
   });
 
-  test.if(family === "IPv4")("neighbours do not reach the node's loopback", async () => {
-    const machine = outside();
-    // UDP: nothing needs to find its way back to show that something came in.
-    using secret = node.udp("127.0.0.1", 7777);
-    using forger = machine.udp();
-    using there = machine.run(() => new RouteSocket());
-    const interfaceIndex = there.link("eth0")?.index ?? 0;
-    there.setRoute({ destination: "127.0.0.1/32", gateway: nodeAddress, interfaceIndex, onlink: true });
-    const knock = () => {
-      forger.send("knock", { address: "127.0.0.1", port: 7777 });
-      return codeOf(() => secret.receive({ timeoutMs: 20 }));
-    };
-    proxy.start();
-    await applied();
-    expect(readSysctl("net/ipv4/conf/all/route_localnet")).toBe("1");
-    expect(knock()).toBe("EAGAIN");
-    // Only the rules keep it out.
-    await proxy.destroy();
-    writeSysctl("net/ipv4/conf/all/route_localnet", "1");
-    expect(knock()).toBeUndefined();
-  });
+  if (family === "IPv4")
+    test("neighbours do not reach the node's loopback", async () => {
+      const machine = outside();
+      // UDP: nothing needs to find its way back to show that something came in.
+      using secret = node.udp("127.0.0.1", 7777);
+      using forger = machine.udp();
+      using there = machine.run(() => new RouteSocket());
+      const interfaceIndex = there.link("eth0")?.index ?? 0;
+      there.setRoute({ destination: "127.0.0.1/32", gateway: nodeAddress, interfaceIndex, onlink: true });
+      const knock = () => {
+        forger.send("knock", { address: "127.0.0.1", port: 7777 });
+        return codeOf(() => secret.receive({ timeoutMs: 20 }));
+      };
+      proxy.start();
+      await applied();
+      expect(readSysctl("net/ipv4/conf/all/route_localnet")).toBe("1");
+      expect(knock()).toBe("EAGAIN");
+      // Only the rules keep it out.
+      await proxy.destroy();
+      writeSysctl("net/ipv4/conf/all/route_localnet", "1");
+      expect(knock()).toBeUndefined();
+    });
 
   test("spreads new connections over all endpoints", async () => {
     const servers = [await pod("a"), await pod("b"), await pod("c")];
@@ -341,9 +344,8 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
   });
 
   // iptables-nft rewrites chains while packets are in them; it promises less.
-  test.if(name === "nftables" && family === "IPv4")(
-    "no connection fails while endpoints come and go",
-    async () => {
+  if (name === "nftables" && family === "IPv4")
+    test("no connection fails while endpoints come and go", async () => {
       const servers = await Promise.all(["a", "b", "c", "d"].map(pod));
       const client = await pod("client");
       const server = await hammer("serve", "8080", ...servers.map((each) => each.namespace.path));
@@ -377,10 +379,7 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
         if (report.repeatedSyns !== 0) expect(report.slowestMs).toBeLessThan(900);
       }
       await server.end();
-    },
-    // 1,500 commits take 10 s, and six times as long beside other tests.
-    300_000,
-  );
+    }, 300_000); // 1,500 commits take 10 s, and six times as long beside other tests.
 
   test("a UDP flow moves on when its endpoint goes", async () => {
     const a = await pod("a");
@@ -500,36 +499,37 @@ describe.skipIf(!isRoot).each(runnable)("$name dataplane of $family", ({ name, f
     client.namespace.connect(gateway, 30080)[Symbol.dispose]();
   });
 
-  test.skipIf(name !== "nftables" || !seesSockets(family))(
-    "a program of the node keeps its port, and a load balancer has it otherwise",
-    async () => {
-      const machine = outside();
-      const server = await pod("server");
-      const listener = serve(server);
-      const status = { addresses: [{ type: "InternalIP", address: nodeAddress }] };
-      const nodes = new MemoryInformer<Node>().put({ metadata: { name: testNode }, status });
-      await proxy.destroy();
-      const reserved = { nodes, ports: [] };
-      const dataplane = new NftDataplane({ ...layout, seesSockets: true });
-      proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplanes: [dataplane], reserved });
-      const ports = [{ port: 5432, protocol: "TCP" as const }];
-      const ingress = [{ ip: nodeAddress, ports }];
-      const web = service("web", vip, [{ port: 5432 }], { type: "LoadBalancer" });
-      services.put({ ...web, status: { loadBalancer: { ingress } } });
-      endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
-      proxy.start();
-      await applied();
-      expect(talk(machine, nodeAddress, 5432, listener)).toBe(outsideAddress);
-      {
-        using program = node.listen(any, 5432);
-        expect(talk(machine, nodeAddress, 5432, program)).toBe(outsideAddress);
-        endpointSlices.put(slice("web", [], [{ port: 8080 }]));
+  if (name === "nftables")
+    test.skipIf(cannotRun(noRoot, !seesSockets(family) && "this kernel lacks the socket expression of nftables"))(
+      "a program of the node keeps its port, and a load balancer has it otherwise",
+      async () => {
+        const machine = outside();
+        const server = await pod("server");
+        const listener = serve(server);
+        const status = { addresses: [{ type: "InternalIP", address: nodeAddress }] };
+        const nodes = new MemoryInformer<Node>().put({ metadata: { name: testNode }, status });
+        await proxy.destroy();
+        const reserved = { nodes, ports: [] };
+        const dataplane = new NftDataplane({ ...layout, seesSockets: true });
+        proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplanes: [dataplane], reserved });
+        const ports = [{ port: 5432, protocol: "TCP" as const }];
+        const ingress = [{ ip: nodeAddress, ports }];
+        const web = service("web", vip, [{ port: 5432 }], { type: "LoadBalancer" });
+        services.put({ ...web, status: { loadBalancer: { ingress } } });
+        endpointSlices.put(slice("web", [server.ip], [{ port: 8080 }]));
+        proxy.start();
         await applied();
-        expect(talk(machine, nodeAddress, 5432, program)).toBe(outsideAddress);
-      }
-      expect(codeOf(() => machine.connect(nodeAddress, 5432))).toBe("ECONNREFUSED");
-    },
-  );
+        expect(talk(machine, nodeAddress, 5432, listener)).toBe(outsideAddress);
+        {
+          using program = node.listen(any, 5432);
+          expect(talk(machine, nodeAddress, 5432, program)).toBe(outsideAddress);
+          endpointSlices.put(slice("web", [], [{ port: 8080 }]));
+          await applied();
+          expect(talk(machine, nodeAddress, 5432, program)).toBe(outsideAddress);
+        }
+        expect(codeOf(() => machine.connect(nodeAddress, 5432))).toBe("ECONNREFUSED");
+      },
+    );
 
   test("source ranges bind outsiders and pods at the address of a load balancer, and nowhere else", async () => {
     const machine = outside();

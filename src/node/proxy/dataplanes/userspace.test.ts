@@ -6,12 +6,12 @@ import { planService, type Frontend } from "../plan.ts";
 import { UserspaceDataplane } from "./userspace.ts";
 import { service, slice, testNode } from "#test/netns/objects.ts";
 import { freePort } from "#test/support/free-ports.ts";
+import { cannotRun } from "#test/support/skip.ts";
 import { EndpointChooser } from "../rules/sessions.ts";
 
 const world = createSystemWorld({ level: "error" });
 const hostname = "127.0.0.1";
 const hasIpv6Loopback = readSysctl("net/ipv6/conf/lo/disable_ipv6") === "0";
-if (!hasIpv6Loopback) console.log("skipped: the userspace dataplane of IPv6, which this machine has switched off");
 
 function frontend(port: number, endpoints: readonly { port: number }[], protocol: "TCP" | "UDP" = "TCP"): Frontend {
   const of = service("web", "10.43.0.80", [{ nodePort: port, protocol }], { type: "NodePort" });
@@ -203,41 +203,44 @@ describe("userspace dataplane", () => {
     expect(received).toBe(total);
   });
 
-  test.if(hasIpv6Loopback)("each IP family has its own sockets on a node port, and its own endpoints", async () => {
-    const port = freePort();
-    const loopbacks = { IPv4: "127.0.0.1", IPv6: "::1" } as const;
-    for (const family of ipFamilies) {
-      const address = loopbacks[family];
-      const tcp = Bun.serve({ hostname: address, port: 0, fetch: () => new Response(family) });
-      const udp = await Bun.udpSocket({
-        hostname: address,
-        socket: { data: (socket, _, to, from) => void socket.send(family, to, from) },
-      });
-      const own = new UserspaceDataplane({ world, family });
-      cleanUp.push(
-        () => void tcp.stop(true),
-        () => udp.close(),
-        () => own.close(),
-      );
-      const to = (endpointPort: number) =>
-        ({ type: "endpoints", endpoints: [{ address, port: endpointPort, local: true }] }) as const;
-      await own.replace([
-        { ...frontend(port, []), target: to(tcp.port!) },
-        { ...frontend(port, [], "UDP"), target: to(udp.port) },
-      ]);
-    }
-    for (const [family, address] of Object.entries(loopbacks)) {
-      expect(await (await fetch(`http://${joinHostPort(address, port)}`, { keepalive: false })).text()).toBe(family);
-      const heard = Promise.withResolvers<string>();
-      const socket = await Bun.udpSocket({
-        hostname: address,
-        socket: { data: (_, bytes) => heard.resolve(bytes.toString()) },
-      });
-      cleanUp.push(() => socket.close());
-      socket.send("who", port, address);
-      expect(await heard.promise).toBe(family);
-    }
-  });
+  test.skipIf(cannotRun(!hasIpv6Loopback && "this machine has switched IPv6 off"))(
+    "each IP family has its own sockets on a node port, and its own endpoints",
+    async () => {
+      const port = freePort();
+      const loopbacks = { IPv4: "127.0.0.1", IPv6: "::1" } as const;
+      for (const family of ipFamilies) {
+        const address = loopbacks[family];
+        const tcp = Bun.serve({ hostname: address, port: 0, fetch: () => new Response(family) });
+        const udp = await Bun.udpSocket({
+          hostname: address,
+          socket: { data: (socket, _, to, from) => void socket.send(family, to, from) },
+        });
+        const own = new UserspaceDataplane({ world, family });
+        cleanUp.push(
+          () => void tcp.stop(true),
+          () => udp.close(),
+          () => own.close(),
+        );
+        const to = (endpointPort: number) =>
+          ({ type: "endpoints", endpoints: [{ address, port: endpointPort, local: true }] }) as const;
+        await own.replace([
+          { ...frontend(port, []), target: to(tcp.port!) },
+          { ...frontend(port, [], "UDP"), target: to(udp.port) },
+        ]);
+      }
+      for (const [family, address] of Object.entries(loopbacks)) {
+        expect(await (await fetch(`http://${joinHostPort(address, port)}`, { keepalive: false })).text()).toBe(family);
+        const heard = Promise.withResolvers<string>();
+        const socket = await Bun.udpSocket({
+          hostname: address,
+          socket: { data: (_, bytes) => heard.resolve(bytes.toString()) },
+        });
+        cleanUp.push(() => socket.close());
+        socket.send("who", port, address);
+        expect(await heard.promise).toBe(family);
+      }
+    },
+  );
 
   test("UDP flows: answers find their way back, and a gone endpoint is left", async () => {
     const servers = await Promise.all(

@@ -5,11 +5,12 @@ import { run } from "#scripts/run.ts";
 import { S_IFBLK, S_IFCHR } from "#lib/linux/index.ts";
 import { buildDeviceProgram, deviceRules, formatRule } from "./device-rules.ts";
 import { attachProgram } from "./device-cgroup.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const nullDevice = { path: "/dev/null", mode: S_IFCHR | 0o666, device: (1 << 8) | 3 };
 /** Version 2 of control groups, also where version 1 has the controllers. */
 const root = / (\/\S+) \S+ .*- cgroup2 /.exec(readFileSync("/proc/self/mountinfo", "utf8"))?.[1];
-const canRun = process.getuid?.() === 0 && root !== undefined;
+const canRun = !cannotRun(noRoot, root === undefined && "this machine has no control groups of version 2");
 const group = join(root ?? "", `kubun-device-test-${process.pid}`);
 
 afterAll(() => {

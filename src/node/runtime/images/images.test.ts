@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findProgram } from "#test/conformance/runtime/packages.ts";
+import { cachedTool } from "#scripts/tools.ts";
 import {
   buildImage,
   type Bytes,
@@ -15,16 +15,10 @@ import {
   sha256,
   tarOf,
 } from "#test/support/registry.ts";
+import { cannotRun, noRoot, noTool } from "#test/support/skip.ts";
 import { getExtendedAttribute } from "#lib/linux/io.ts";
 
-const isRoot = process.getuid?.() === 0;
-if (!isRoot) console.log("skipped: unpacking image layers needs root");
-
-const registryProgram = findProgram({
-  name: "docker-registry",
-  package: "docker-registry",
-  path: "usr/bin/docker-registry",
-});
+const registryProgram = cachedTool("registry");
 
 /** Where an archive's closing blocks of zeros start. */
 function endOfEntries(tar: Bytes): number {
@@ -32,7 +26,7 @@ function endOfEntries(tar: Bytes): number {
   return Math.ceil((last + 1) / 512) * 512;
 }
 
-describe.skipIf(!isRoot)("images", () => {
+describe.skipIf(cannotRun(noRoot))("images", () => {
   test("a pull verifies, unpacks with owners and links, and knows how to run", async () => {
     const tar = tarOf(
       `mkdir -p bin srv; printf app > bin/app; chown 12:34 bin/app; chmod 4751 bin/app; ln bin/app srv/hard; ln -s ../bin/app srv/soft;
@@ -310,7 +304,7 @@ describe.skipIf(!isRoot)("images", () => {
     expect((await failure(other.load(join(directory, "no-archive")))).type).toBe("ImagePullFailed");
   });
 
-  test.skipIf(registryProgram === undefined)("a real registry", async () => {
+  test.skipIf(cannotRun(noRoot, noTool("registry")))("a real registry", async () => {
     const data = scratch();
     const configuration = join(data, "config.yml");
     writeFileSync(

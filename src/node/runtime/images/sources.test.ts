@@ -15,10 +15,11 @@ import {
   sha256,
   tarOf,
 } from "#test/support/registry.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
 import type { HostTls, Registries } from "./registries.ts";
 
-describe.skipIf(process.getuid?.() !== 0)("sources of images", () => {
+describe.skipIf(cannotRun(noRoot))("sources of images", () => {
   const image = buildImage([tarOf("head -c 400000 /dev/urandom > file")]);
   const id = sha256(image.config);
   const layer = image.layers[0]!.compressed;

@@ -2,8 +2,9 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join, resolve } from "node:path";
-import { run } from "#scripts/run.ts";
+import { mustRun, run } from "#scripts/run.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 import {
   getExtendedAttribute,
   makeNode,
@@ -16,9 +17,6 @@ import { MS, S_IFIFO } from "#lib/linux/index.ts";
 import type { Disk } from "../../storage/storage-host.ts";
 import { createStorageHost } from "./storage-host.ts";
 
-const isRoot = process.getuid?.() === 0;
-if (!isRoot) console.log("volumes on disk skipped: mounts need root");
-
 const here = createStorageHost();
 const apart = createStorageHost([process.execPath, resolve(import.meta.dir, "../../../../../cmd/agent/main.ts")]);
 const { signal } = new AbortController();
@@ -30,7 +28,7 @@ afterEach(async () => {
   for (const folder of folders.splice(0)) await unmountTree(folder);
 });
 
-/** Undefined, with a printed reason, where the machine lacks the program or the kernel the feature. */
+/** Undefined where the machine lacks the program or the kernel the feature. */
 async function newFileSystem(make: readonly string[], options: string): Promise<string | undefined> {
   const folder = newFolder();
   const image = join(folder, "image");
@@ -39,8 +37,18 @@ async function newFileSystem(make: readonly string[], options: string): Promise<
   fs.writeFileSync(image, "");
   fs.truncateSync(image, 320 * mebibyte);
   const isMade = Bun.which(make[0]!) !== null && (await run([...make, image])).code === 0;
-  if (isMade && (await run(["mount", "-o", options, image, root])).code === 0) return root;
-  return void console.log(`${make[0]} skipped: this machine cannot make the file system or mount it with ${options}`);
+  return isMade && (await run(["mount", "-o", options, image, root])).code === 0 ? root : undefined;
+}
+
+const fileSystems = [
+  { make: ["mkfs.btrfs", "-q", "-R", "quota"], options: "loop" },
+  { make: ["mkfs.ext4", "-q", "-O", "quota,project", "-I", "256"], options: "loop,prjquota" },
+  { make: ["mkfs.xfs", "-q"], options: "loop,prjquota" },
+];
+const supported = new Set<unknown>();
+for (const each of noRoot ? [] : fileSystems) {
+  if (await newFileSystem(each.make, each.options)) supported.add(each);
+  await unmountTree(folders.pop()!);
 }
 
 /** As a container, which has no CAP_SYS_RESOURCE. */
@@ -51,30 +59,35 @@ const fits = async (volume: string, mebibytes: number): Promise<boolean> => {
   return code === 0;
 };
 
-describe.skipIf(!isRoot)("local volumes", () => {
-  test.each([
-    { make: ["mkfs.btrfs", "-q", "-R", "quota"], options: "loop" },
-    { make: ["mkfs.ext4", "-q", "-O", "quota,project", "-I", "256"], options: "loop,prjquota" },
-    { make: ["mkfs.xfs", "-q"], options: "loop,prjquota" },
-  ])("keep their size, grow, and are restored from snapshots with $make.0", async ({ make, options }) => {
-    const root = await newFileSystem(make, options);
-    if (root === undefined) return;
-    const [one, other, snapshot, restored] = ["volumes/one", "volumes/other", "snapshots/s", "volumes/restored"].map(
-      (each) => join(root, each),
-    ) as [string, string, string, string];
-    for (const path of [one, other]) expect(await here.prepareLocal(path, 8 * mebibyte)).toEqual({ isNew: true });
-    fs.writeFileSync(join(one, "text"), "before");
-    await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0 }, signal);
-    fs.writeFileSync(join(one, "text"), "after");
-    expect([await fits(one, 12), await fits(other, 4)]).toEqual([false, true]);
-    expect(await here.prepareLocal(one, 32 * mebibyte)).toEqual({ isNew: false });
-    expect(await fits(one, 12)).toBe(true);
+describe.skipIf(cannotRun(noRoot))("local volumes", () => {
+  for (const fileSystem of fileSystems) {
+    const { make, options } = fileSystem;
+    const obstacle = !supported.has(fileSystem) && `this machine cannot mount a file system of ${make[0]} with quotas`;
+    test.skipIf(cannotRun(noRoot, obstacle))(
+      `keep their size, grow, and are restored from snapshots with ${make[0]}`,
+      async () => {
+        const root = (await newFileSystem(make, options))!;
+        const [one, other, snapshot, restored] = [
+          "volumes/one",
+          "volumes/other",
+          "snapshots/s",
+          "volumes/restored",
+        ].map((each) => join(root, each)) as [string, string, string, string];
+        for (const path of [one, other]) expect(await here.prepareLocal(path, 8 * mebibyte)).toEqual({ isNew: true });
+        fs.writeFileSync(join(one, "text"), "before");
+        await here.copyLocal({ from: one, to: snapshot, sizeBytes: 0 }, signal);
+        fs.writeFileSync(join(one, "text"), "after");
+        expect([await fits(one, 12), await fits(other, 4)]).toEqual([false, true]);
+        expect(await here.prepareLocal(one, 32 * mebibyte)).toEqual({ isNew: false });
+        expect(await fits(one, 12)).toBe(true);
 
-    await here.copyLocal({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte }, signal);
-    expect([fs.readFileSync(join(restored, "text"), "utf8"), await fits(restored, 12)]).toEqual(["before", false]);
-    for (const path of [one, other, snapshot, restored]) await here.removeLocal(path);
-    expect([fs.readdirSync(join(root, "volumes")), fs.readdirSync(join(root, "snapshots"))]).toEqual([[], []]);
-  });
+        await here.copyLocal({ from: snapshot, to: restored, sizeBytes: 8 * mebibyte }, signal);
+        expect([fs.readFileSync(join(restored, "text"), "utf8"), await fits(restored, 12)]).toEqual(["before", false]);
+        for (const path of [one, other, snapshot, restored]) await here.removeLocal(path);
+        expect([fs.readdirSync(join(root, "volumes")), fs.readdirSync(join(root, "snapshots"))]).toEqual([[], []]);
+      },
+    );
+  }
 
   test("say why they have no limit", async () => {
     const root = newFolder();
@@ -124,7 +137,7 @@ describe.skipIf(!isRoot)("local volumes", () => {
   });
 });
 
-/** Undefined, with a printed reason, where the machine has no free loop device or lacks a program. */
+/** Undefined where the machine has no free loop device or lacks a program. */
 async function newDisk() {
   const folder = newFolder();
   const image = join(folder, "image");
@@ -132,10 +145,7 @@ async function newDisk() {
   fs.mkdirSync(target);
   fs.writeFileSync(image, "");
   fs.truncateSync(image, 16 * mebibyte);
-  const hasPrograms = ["losetup", "blkid", "mkfs.ext4", "mkswap"].every((each) => Bun.which(each) !== null);
-  const attached = hasPrograms ? await run(["losetup", "--find", "--show", image]) : undefined;
-  if (attached?.code !== 0) return void console.log("disks skipped: this machine cannot make a loop device with ext4");
-  const device = attached.stdout.trim();
+  const device = (await mustRun(["losetup", "--find", "--show", image])).trim();
   return {
     device,
     folder,
@@ -146,10 +156,12 @@ async function newDisk() {
   };
 }
 
-describe.skipIf(!isRoot)("disks", () => {
+const canMakeDisks =
+  fs.existsSync("/dev/loop-control") && ["losetup", "blkid", "mkfs.ext4", "mkswap"].every((each) => Bun.which(each));
+
+describe.skipIf(cannotRun(noRoot, !canMakeDisks && "this machine cannot make a loop device"))("disks", () => {
   test("are formatted once, and mounted with their options", async () => {
     await using disk = await newDisk();
-    if (disk === undefined) return;
     const { device, folder, target } = disk;
     const kinds = await Promise.all([device, folder, join(folder, "missing")].map(here.isBlockDevice));
     expect(kinds).toEqual([true, false, false]);
@@ -171,7 +183,6 @@ describe.skipIf(!isRoot)("disks", () => {
 
   test("that hold something else than a file system are not formatted", async () => {
     await using disk = await newDisk();
-    if (disk === undefined) return;
     const partitions = Buffer.alloc(512);
     // One entry of the type Linux, from sector 2048 on, and the signature of a master boot record.
     partitions.writeUInt8(0x83, 450);
@@ -186,7 +197,7 @@ describe.skipIf(!isRoot)("disks", () => {
   });
 });
 
-describe.skipIf(!isRoot)("mount points", () => {
+describe.skipIf(cannotRun(noRoot))("mount points", () => {
   test("are removed without the files of the volume, also behind a link", async () => {
     const root = newFolder();
     for (const name of ["data", "real/pod/volume/inner"]) fs.mkdirSync(join(root, name), { recursive: true });
@@ -197,7 +208,7 @@ describe.skipIf(!isRoot)("mount points", () => {
     expect([fs.readdirSync(join(root, "real")), fs.readdirSync(join(root, "data"))]).toEqual([[], ["precious"]]);
   });
 
-  test.skipIf(!fs.existsSync("/dev/fuse"))(
+  test.skipIf(cannotRun(!fs.existsSync("/dev/fuse") && "this machine has no /dev/fuse"))(
     "whose server never answers hold up nothing, and can be removed",
     async () => {
       const root = newFolder();

@@ -23,8 +23,9 @@ import { protectBinary, releaseBinary } from "./agent-binary.ts";
 import { createCgroup, openCgroupProcs, removeCgroup, signalCgroup } from "../cgroup.ts";
 import { defaultRunDirectory } from "./embedded-runtime.ts";
 import { testFolder } from "#test/support/test-folder.ts";
+import { cannotRun, type Obstacle } from "#test/support/skip.ts";
 
-const canRun = containersObstacle() === undefined;
+const canRun = !cannotRun(containersObstacle());
 
 let embedded: EmbeddedHarness | undefined;
 let harness: RuntimeHarness | undefined;
@@ -38,8 +39,12 @@ beforeAll(async () => {
 
 afterAll(() => embedded?.dispose());
 
-function check(title: string, body: (context: Context, embedded: EmbeddedHarness) => Promise<void>): void {
-  test.skipIf(!canRun)(title, async () => {
+function check(
+  title: string,
+  body: (context: Context, embedded: EmbeddedHarness) => Promise<void>,
+  obstacle?: Obstacle,
+): void {
+  test.skipIf(!canRun || cannotRun(obstacle))(title, async () => {
     const context = new Context(harness!);
     try {
       await body(context, embedded!);
@@ -399,30 +404,33 @@ describe("resources", () => {
     expect(text).toMatch(/can't fork/);
   });
 
-  check("keys of the node's root cannot be read", async ({ output }) => {
-    const keyctl = systemCallNumber("keyctl");
-    const addKey = keyctl - 2;
-    const names = '$type = "user"; $name = "kubun-test"; $text = "hidden!"';
-    const perl = (script: string) => ["perl", "-e", `${names}; ${script}`];
-    const add = `$value = "hunter2"; exit(syscall(${addKey}, $type, $name, $value, 7, -4) < 0)`;
-    // Kernels without keyrings have nothing to hide.
-    if (!Bun.spawnSync(perl(add)).success) return;
-    const read = `$id = syscall(${keyctl}, 10, -4, $type, $name, 0); syscall(${keyctl}, 11, $id, $text, 7); print $text`;
-    expect(Bun.spawnSync(perl(read)).stdout.toString()).toBe("hunter2");
-    const text = await output({
-      command: perl(read),
-      mounts: ["/usr", "/lib", "/lib64"].map((path) => ({
-        hostPath: path,
-        containerPath: path,
-        readOnly: true,
-        propagation: "private" as const,
-      })),
-      security: { seccomp: "unconfined" },
-    });
-    expect(text.trim()).toBe("hidden!");
-    const revoke = `syscall(${keyctl}, 3, syscall(${keyctl}, 10, -4, $type, $name, 0))`;
-    Bun.spawnSync(perl(revoke));
-  });
+  check(
+    "keys of the node's root cannot be read",
+    async ({ output }) => {
+      const keyctl = systemCallNumber("keyctl");
+      const addKey = keyctl - 2;
+      const names = '$type = "user"; $name = "kubun-test"; $text = "hidden!"';
+      const perl = (script: string) => ["perl", "-e", `${names}; ${script}`];
+      const add = `$value = "hunter2"; exit(syscall(${addKey}, $type, $name, $value, 7, -4) < 0)`;
+      expect(Bun.spawnSync(perl(add)).exitCode).toBe(0);
+      const read = `$id = syscall(${keyctl}, 10, -4, $type, $name, 0); syscall(${keyctl}, 11, $id, $text, 7); print $text`;
+      expect(Bun.spawnSync(perl(read)).stdout.toString()).toBe("hunter2");
+      const text = await output({
+        command: perl(read),
+        mounts: ["/usr", "/lib", "/lib64"].map((path) => ({
+          hostPath: path,
+          containerPath: path,
+          readOnly: true,
+          propagation: "private" as const,
+        })),
+        security: { seccomp: "unconfined" },
+      });
+      expect(text.trim()).toBe("hidden!");
+      const revoke = `syscall(${keyctl}, 3, syscall(${keyctl}, 10, -4, $type, $name, 0))`;
+      Bun.spawnSync(perl(revoke));
+    },
+    !existsSync("/proc/keys") && "this kernel has no keyrings",
+  );
 
   check("oom_score_adj, file limit, umask", async ({ output }) => {
     const text = await output({ command: ["sh", "-c", "cat /proc/self/oom_score_adj; umask; ulimit -c"] });
@@ -587,24 +595,24 @@ describe("recovery", () => {
     await own.dispose();
   });
 
-  test.skipIf(!canRun || !existsSync("/sys/fs/cgroup/unified/cgroup.procs"))(
-    "a unified control group: join, signal, remove",
-    async () => {
-      const layout = { version: 2, mounts: { unified: "/sys/fs/cgroup/unified" } } as const;
-      const path = `kubun-test-${process.pid}/pod/container`;
-      createCgroup(layout, path);
-      const [fd = -1] = openCgroupProcs(layout, path);
-      const child = Bun.spawn(["sleep", "1000"]);
-      writeFileSync(fd, String(child.pid));
-      expect(readFileSync(`/proc/${child.pid}/cgroup`, "utf8")).toContain(`0::/${path}`);
-      expect(removeCgroup(layout, path)).toBe(false);
-      expect(signalCgroup(layout, path, 9)).toBe(1);
-      await child.exited;
-      for (const part of [path, `kubun-test-${process.pid}/pod`, `kubun-test-${process.pid}`]) {
-        expect(removeCgroup(layout, part)).toBe(true);
-      }
-    },
-  );
+  test.skipIf(
+    !canRun ||
+      cannotRun(!existsSync("/sys/fs/cgroup/unified/cgroup.procs") && "this machine has no /sys/fs/cgroup/unified"),
+  )("a unified control group: join, signal, remove", async () => {
+    const layout = { version: 2, mounts: { unified: "/sys/fs/cgroup/unified" } } as const;
+    const path = `kubun-test-${process.pid}/pod/container`;
+    createCgroup(layout, path);
+    const [fd = -1] = openCgroupProcs(layout, path);
+    const child = Bun.spawn(["sleep", "1000"]);
+    writeFileSync(fd, String(child.pid));
+    expect(readFileSync(`/proc/${child.pid}/cgroup`, "utf8")).toContain(`0::/${path}`);
+    expect(removeCgroup(layout, path)).toBe(false);
+    expect(signalCgroup(layout, path, 9)).toBe(1);
+    await child.exited;
+    for (const part of [path, `kubun-test-${process.pid}/pod`, `kubun-test-${process.pid}`]) {
+      expect(removeCgroup(layout, part)).toBe(true);
+    }
+  });
 });
 
 function pausePid(sandboxId: string): number {

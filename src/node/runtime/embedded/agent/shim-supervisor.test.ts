@@ -11,6 +11,7 @@ import {
   followUntil,
   rejection,
   untilExited,
+  startBeforeFence,
 } from "#test/conformance/runtime/contract.ts";
 import {
   createEmbeddedHarness,
@@ -20,6 +21,7 @@ import {
 } from "#test/conformance/runtime/embedded-harness.ts";
 import { containersObstacle } from "#test/conformance/runtime/packages.ts";
 import { until } from "#test/support/eventually.ts";
+import { cannotRun, type Obstacle } from "#test/support/skip.ts";
 import { identifyProcess, isAlive, mount, type ProcessIdentity, signalProcess, unmount } from "#lib/linux/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import type { Runtime } from "../../index.ts";
@@ -37,7 +39,7 @@ import { readJson, writeJson } from "../files.ts";
 import { defaultRunDirectory } from "./embedded-runtime.ts";
 import { ShimSupervisor } from "./shim-supervisor.ts";
 
-const canRun = containersObstacle() === undefined;
+const canRun = !cannotRun(containersObstacle());
 let embedded: EmbeddedHarness;
 let paths: Paths;
 
@@ -49,8 +51,8 @@ beforeAll(async () => {
 
 afterAll(() => embedded?.dispose());
 
-function check(title: string, body: (context: Context) => Promise<void>): void {
-  test.skipIf(!canRun)(title, async () => {
+function check(title: string, body: (context: Context) => Promise<void>, obstacle?: Obstacle): void {
+  test.skipIf(!canRun || cannotRun(obstacle))(title, async () => {
     const context = new Context({ ...embedded, image: testImage });
     await body(context).finally(() => context.dispose());
     expect(readFileSync(shimLogPath(paths), "utf8")).toBe("");
@@ -191,15 +193,14 @@ describe("without agent and shim", () => {
 
   check("a fence ends its containers", async ({ runtime, sandbox, run }) => {
     const { id } = await sandbox({ isFenced: true });
-    // A busy machine may take longer to start a container than the fence lasts.
-    for (let attempt = 1; ; attempt++) {
-      await runtime.extendFence(id, runtime.fenceClockMs() + 400 * 2 ** attempt);
-      const started = await run({ command: ["sleep", "1000"], attempt }, id).catch(() => undefined);
-      const process = started && identifyProcess(pidOf(started.containerId));
-      if (!started || !process) continue;
-      await unattended(runtime, () => until(() => !isAlive(process)));
-      return expect(await untilExited(runtime, started.containerId)).toMatchObject({ exitCode: 137, reason: "Fenced" });
-    }
+    const { containerId, process } = await startBeforeFence(runtime, id, async (attempt) => {
+      const started = await run({ command: ["sleep", "1000"], attempt }, id);
+      const identity = identifyProcess(pidOf(started.containerId));
+      if (!identity) throw new Error("the container has ended already");
+      return { containerId: started.containerId, process: identity };
+    });
+    await unattended(runtime, () => until(() => !isAlive(process)));
+    expect(await untilExited(runtime, containerId)).toMatchObject({ exitCode: 137, reason: "Fenced" });
   });
 });
 
@@ -233,24 +234,27 @@ describe("one pod does not disturb another", () => {
     expect(await output({ command: ["echo", "heard"] })).toBe("heard\n");
   });
 
-  check("a volume whose server does not answer delays only its own container", async (context) => {
-    if (!existsSync("/dev/fuse")) return console.log("skipped: this machine has no /dev/fuse");
-    const target = join(paths.directory, "silent");
-    mkdirSync(target);
-    const server = openSync("/dev/fuse", "r+");
-    mount({ source: "silent", target, type: "fuse", data: `fd=${server},rootmode=40000,user_id=0,group_id=0` });
-    try {
-      const { id } = await context.sandbox();
-      const mounts = [{ hostPath: target, containerPath: "/v", readOnly: false, propagation: "private" as const }];
-      const starting = rejection(context.run({ mounts }, id));
-      expect(await context.output({ command: ["echo", "heard"] })).toBe("heard\n");
-      await context.runtime.stopSandbox(id);
-      expect((await starting).type).toBe("StartFailed");
-    } finally {
-      closeSync(server);
-      unmount(target);
-    }
-  });
+  check(
+    "a volume whose server does not answer delays only its own container",
+    async (context) => {
+      const target = join(paths.directory, "silent");
+      mkdirSync(target);
+      const server = openSync("/dev/fuse", "r+");
+      mount({ source: "silent", target, type: "fuse", data: `fd=${server},rootmode=40000,user_id=0,group_id=0` });
+      try {
+        const { id } = await context.sandbox();
+        const mounts = [{ hostPath: target, containerPath: "/v", readOnly: false, propagation: "private" as const }];
+        const starting = rejection(context.run({ mounts }, id));
+        expect(await context.output({ command: ["echo", "heard"] })).toBe("heard\n");
+        await context.runtime.stopSandbox(id);
+        expect((await starting).type).toBe("StartFailed");
+      } finally {
+        closeSync(server);
+        unmount(target);
+      }
+    },
+    !existsSync("/dev/fuse") && "this machine has no /dev/fuse",
+  );
 
   check("a container with a /dev of its own cannot block the shim with a FIFO", async ({ runtime, run }) => {
     const hostPath = mkdtempSync(join(paths.directory, "dev"));

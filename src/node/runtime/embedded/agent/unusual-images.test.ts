@@ -6,9 +6,10 @@ import { Context } from "#test/conformance/runtime/contract.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
 import { containersObstacle } from "#test/conformance/runtime/packages.ts";
 import { buildImage, type Bytes, fakeRegistry, serveImage, tarOf } from "#test/support/registry.ts";
+import { cannotRun, type Obstacle } from "#test/support/skip.ts";
 import { setExtendedAttribute } from "#lib/linux/io.ts";
 
-const canRun = containersObstacle() === undefined;
+const canRun = !cannotRun(containersObstacle());
 let embedded: EmbeddedHarness;
 let base: Bytes;
 
@@ -21,8 +22,8 @@ beforeAll(async () => {
 
 afterAll(() => (canRun ? embedded.dispose() : undefined));
 
-function check(title: string, body: (context: Context) => Promise<void>): void {
-  test.skipIf(!canRun)(title, async () => {
+function check(title: string, body: (context: Context) => Promise<void>, obstacle?: Obstacle): void {
+  test.skipIf(!canRun || cannotRun(obstacle))(title, async () => {
     const { runtime, directory } = embedded;
     const context = new Context({ runtime, directory, image: testImage, dispose: async () => undefined });
     try {
@@ -112,13 +113,16 @@ check("a standard device of the host can be mounted, and no other", async ({ out
   expect(text).toBe("3\n0\n");
 });
 
-check("with NET_ADMIN a container can make /dev/net/tun, and no other device", async ({ output }) => {
-  if (!existsSync("/dev/net/tun")) return;
-  const script =
-    "for each in '10 200' '1 11' '5 1'; do mknod /dev/x c $each; (: </dev/x) 2>&- && echo $each; rm /dev/x; done";
-  expect(await output({ command: shell(script), security: { addCapabilities: ["NET_ADMIN"] } })).toBe("10 200\n");
-  expect(await output({ command: shell(script) })).toBe("");
-});
+check(
+  "with NET_ADMIN a container can make /dev/net/tun, and no other device",
+  async ({ output }) => {
+    const script =
+      "for each in '10 200' '1 11' '5 1'; do mknod /dev/x c $each; (: </dev/x) 2>&- && echo $each; rm /dev/x; done";
+    expect(await output({ command: shell(script), security: { addCapabilities: ["NET_ADMIN"] } })).toBe("10 200\n");
+    expect(await output({ command: shell(script) })).toBe("");
+  },
+  !existsSync("/dev/net/tun") && "this machine has no /dev/net/tun",
+);
 
 check("with the network of the node, a container has its name everywhere", async ({ runtime, run, sandbox }) => {
   const { id } = await sandbox({ hostNetwork: true });
@@ -128,7 +132,10 @@ check("with the network of the node, a container has its name everywhere", async
   expect(await new Response(stdout).text()).toBe(`${hostname()}\n`.repeat(3));
 });
 
-check("with control groups of version 1, a container sees those that Java needs", async ({ output }) => {
-  if (!existsSync("/sys/fs/cgroup/cpuset/cpuset.cpus")) return;
-  expect(await output({ command: ["cat", "/sys/fs/cgroup/cpuset/cpuset.cpus"] })).toMatch(/^\d/);
-});
+check(
+  "with control groups of version 1, a container sees those that Java needs",
+  async ({ output }) => {
+    expect(await output({ command: ["cat", "/sys/fs/cgroup/cpuset/cpuset.cpus"] })).toMatch(/^\d/);
+  },
+  !existsSync("/sys/fs/cgroup/cpuset/cpuset.cpus") && "this machine has no control groups of version 1",
+);

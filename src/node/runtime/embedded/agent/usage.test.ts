@@ -6,8 +6,9 @@ import { Context, finish, untilExited } from "#test/conformance/runtime/contract
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "#test/conformance/runtime/embedded-harness.ts";
 import type { ContainerUsage } from "../../index.ts";
 import { containersObstacle } from "#test/conformance/runtime/packages.ts";
+import { cannotRun } from "#test/support/skip.ts";
 
-const canRun = containersObstacle() === undefined;
+const canRun = !cannotRun(containersObstacle());
 const mebibyte = 2 ** 20;
 let harness: EmbeddedHarness;
 let context: Context;

@@ -1,18 +1,27 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
 
-const canMount = Bun.spawnSync(["sh", "-c", "unshare --mount true"]).success;
-if (!canMount) console.log("the test of spawnProgram is skipped: it needs a mount namespace");
-
-test.skipIf(!canMount)("programs start on a machine without the development files of the C library", async () => {
-  const program = `
+test.skipIf(cannotRun(noRoot))(
+  "programs start on a machine without the development files of the C library",
+  async () => {
+    const program = `
     const { spawnProgram } = await import("${join(import.meta.dir, "spawn.ts")}");
     const { step } = await import("${join(import.meta.dir, "../steps.ts")}");
     const steps = () => [step("chdir", "enter", ["/no/such/folder"])];
     const failure = await spawnProgram({ steps, cloneFlags: 0, files: [] }).started;
     console.log(String(failure.errno));`;
-  const hide =
-    'for file in /usr/lib*/libc.so /usr/lib/*/libc.so; do [ -f "$file" ] && mount --bind /dev/null "$file"; done';
-  const child = Bun.spawn(["unshare", "--mount", "sh", "-c", `${hide}; exec "$0" -e "$1"`, process.execPath, program]);
-  expect(await child.stdout.text()).toBe("2\n");
-});
+    const hide =
+      'for file in /usr/lib*/libc.so /usr/lib/*/libc.so; do [ -f "$file" ] && mount --bind /dev/null "$file"; done';
+    const child = Bun.spawn([
+      "unshare",
+      "--mount",
+      "sh",
+      "-c",
+      `${hide}; exec "$0" -e "$1"`,
+      process.execPath,
+      program,
+    ]);
+    expect(await child.stdout.text()).toBe("2\n");
+  },
+);

@@ -1,0 +1,64 @@
+/** Builds the binaries of earlier commits into .cache/tools, for test/e2e/mixed-versions.test.ts. */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { mustRun } from "./run.ts";
+
+/**
+ * The oldest version that must work beside the present one. The previous commit alone would not show a format that
+ * changes in two steps. Each release moves this to the commit of that release.
+ */
+const oldestCompatible = "aa6c4204f910815a5d648c02f09684ef5ccf8adf";
+
+const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
+const buildMsMax = 600_000;
+
+export const earlierVersions = ["previous commit", "oldest compatible commit"] as const;
+export type EarlierVersion = (typeof earlierVersions)[number];
+
+/** Why the earlier commits cannot be built, or undefined. */
+export function historyObstacle(): string | undefined {
+  const hasCommits = Bun.which("git") !== null && earlierVersions.every((version) => commitOf(version) !== undefined);
+  return hasCommits ? undefined : "this copy of the repository lacks the history of Git";
+}
+
+/** The path of the binary. It is undefined before `ensureEarlierAgents` has built it. */
+export function builtAgent(version: EarlierVersion): string | undefined {
+  const path = historyObstacle() ? undefined : join(builds, commitOf(version)!);
+  return path && existsSync(path) ? path : undefined;
+}
+
+/** Rejects with the output of the step that fails. */
+export async function ensureEarlierAgents(): Promise<void> {
+  for (const version of earlierVersions) {
+    if (!builtAgent(version)) await build(commitOf(version)!);
+  }
+}
+
+/** The previous commit is the last one whose sources differ from the present ones, unless KUBUN_PREVIOUS names another. */
+function commitOf(version: EarlierVersion): string | undefined {
+  const hashOf = (name: string) => git("rev-parse", "--verify", `${name}^{commit}`);
+  if (version === "oldest compatible commit") return hashOf(oldestCompatible);
+  if (process.env.KUBUN_PREVIOUS) return hashOf(process.env.KUBUN_PREVIOUS);
+  const isClean = git("status", "--porcelain", "--", "src", "cmd") === "";
+  return hashOf(isClean ? `${git("log", "-1", "--format=%H", "--", "src", "cmd")}~1` : "HEAD");
+}
+
+function git(...words: readonly string[]): string | undefined {
+  const { success, stdout } = Bun.spawnSync(["git", ...words]);
+  return success ? stdout.toString().trim() : undefined;
+}
+
+async function build(commit: string): Promise<void> {
+  mkdirSync(builds, { recursive: true });
+  const cwd = mkdtempSync(join(builds, "build-"));
+  try {
+    await mustRun(["git", "archive", "--output", join(cwd, "sources.tar"), commit]);
+    await mustRun(["tar", "-xf", "sources.tar"], { cwd });
+    const hasSameDependencies = readFileSync(join(cwd, "package-lock.json")).equals(readFileSync("package-lock.json"));
+    if (hasSameDependencies) symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
+    await mustRun(["npm", "run", "build"], { cwd, timeoutMs: buildMsMax });
+    renameSync(join(cwd, "dist/agent"), join(builds, commit));
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Programs of other projects that tests need. They are downloaded before the tests start, because the namespaces of
+ * the tests have no network.
+ */
+import { debianObstacle } from "../debian.ts";
+import { ensureEarlierAgents, historyObstacle } from "../earlier-agents.ts";
+import { ensureGoProgram } from "../go-programs.ts";
+import { ensurePythonClients } from "../python-clients.ts";
+import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
+
+interface Source {
+  /** Why this machine cannot even try the download. The tests are then skipped; a download that fails is a failure. */
+  obstacle(): string | undefined;
+  ensure(): Promise<unknown>;
+}
+
+const fromDebian = (tool: ToolName): Source => ({ obstacle: debianObstacle, ensure: () => ensureTool(tool) });
+
+const installed = (program: string, debianPackage: string): Source => ({
+  obstacle: () => {
+    if (Bun.which(program)) return undefined;
+    return process.getuid?.() === 0 ? debianObstacle() : `${program} is not installed`;
+  },
+  ensure: () => ensureInstalled(program, debianPackage),
+});
+
+export const downloads = {
+  kubectl: fromDebian("kubectl"),
+  busybox: fromDebian("busybox"),
+  registry: fromDebian("registry"),
+  etcd: fromDebian("etcd"),
+  etcdctl: fromDebian("etcdctl"),
+  faketime: fromDebian("faketime"),
+  containerd: fromDebian("containerd"),
+  chromium: fromDebian("chromium"),
+  curl: installed("curl", "curl"),
+  docker: installed("dockerd", "docker.io"),
+  deno: { obstacle: () => undefined, ensure: () => ensureRuntime("deno") },
+  node: { obstacle: () => undefined, ensure: () => ensureRuntime("node") },
+  "client-go": { obstacle: goObstacle, ensure: () => ensureGoProgram("client-go") },
+  "device-driver": { obstacle: goObstacle, ensure: () => ensureGoProgram("device-driver") },
+  "earlier agents": { obstacle: historyObstacle, ensure: ensureEarlierAgents },
+  python: {
+    obstacle: () => (Bun.which("python3") ? undefined : "python3 is not installed"),
+    ensure: ensurePythonClients,
+  },
+} as const satisfies Record<string, Source>;
+
+export type Download = keyof typeof downloads;
+
+function goObstacle(): string | undefined {
+  return Bun.which("go") ? undefined : debianObstacle();
+}

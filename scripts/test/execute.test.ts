@@ -1,0 +1,50 @@
+/** Runs the real `bun test` on small files, because the outcome depends on the format of its report. */
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { testFolder } from "#test/support/test-folder.ts";
+import { execute } from "./execute.ts";
+import type { Work } from "./plan.ts";
+
+async function outcomeOf(work: Work) {
+  const job = { name: "job", stage: "in process", needs: [], isExclusive: false, work } as const;
+  return (await execute(job, { testArguments: [], isVerbose: false })).outcome;
+}
+
+function outcomeOfFile(body: string) {
+  const file = relative(".", join(testFolder(), "sample.test.ts"));
+  const imports = `import { describe, expect, test } from "bun:test";
+    import { cannotRun } from "${join(import.meta.dir, "../../test/support/skip.ts")}";`;
+  writeFileSync(file, `${imports}\n${body}`);
+  return outcomeOf({ type: "tests", files: [file], environment: "shared" });
+}
+
+test("the outcome has the counts, and the reason of each failure and each skip", async () => {
+  const outcome = await outcomeOfFile(`
+    test("passes", () => {});
+    describe("a word", () => test("differs", () => expect("left").toBe("right")));
+    test.skipIf(cannotRun(false, "it is dark"))("is skipped", () => {});`);
+  expect(outcome).toMatchObject({
+    passed: 1,
+    failures: [
+      {
+        subject: expect.stringMatching(/sample.test.ts > a word > differs$/),
+        reason: expect.stringContaining('"left"'),
+      },
+    ],
+    skips: [{ count: 1, reasons: ["it is dark"] }],
+  });
+});
+
+test.each([
+  ["has no test", "", "has run no test"],
+  ["cannot be loaded", 'throw new Error("broken");', "broken"],
+  ["ends its process", 'test("exits", () => process.kill(process.pid, "SIGKILL"));', "no report"],
+])("a file that %s is a failure", async (_, body, reason) => {
+  expect((await outcomeOfFile(body)).failures).toMatchObject([{ reason: expect.stringContaining(reason) }]);
+});
+
+test("a command that fails is a failure with the end of its output", async () => {
+  const outcome = await outcomeOf({ type: "command", command: ["sh", "-c", "echo wrong; exit 1"] });
+  expect(outcome).toMatchObject({ passed: 0, failures: [{ subject: "job", reason: "wrong" }] });
+});

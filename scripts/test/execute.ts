@@ -1,0 +1,113 @@
+/** Does the work of one job. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { errorMessage } from "#lib/base/index.ts";
+import { cachedTool } from "../tools.ts";
+import { type Download, downloads } from "./downloads.ts";
+import { failed, type Outcome, readTestRun, skipped, succeeded, tail } from "./outcome.ts";
+import type { Job } from "./plan.ts";
+import { type Environment, usesBinary } from "./tiers.ts";
+
+export interface ExecuteOptions {
+  /** Further arguments of `bun test`, such as `-t NAME`. */
+  readonly testArguments: readonly string[];
+  /** Shows the output while the job runs. */
+  readonly isVerbose: boolean;
+}
+
+export interface Execution {
+  readonly outcome: Outcome;
+  readonly output: string;
+  readonly processorSeconds: number;
+}
+
+/** The limits only end tests and jobs that hang, so a slow machine must not reach them. */
+const testMsMax = 300_000;
+const jobMsMax = 3_600_000;
+
+export async function execute({ name, work }: Job, options: ExecuteOptions): Promise<Execution> {
+  switch (work.type) {
+    case "skip":
+      return withoutProcess(skipped(name, work.reason));
+    case "download":
+      return withoutProcess(await download(name, work.download));
+    case "command": {
+      const { exitCode, output, processorSeconds } = await spawn(work.command, {}, options.isVerbose);
+      return { outcome: exitCode === 0 ? succeeded : failed(name, tail(output)), output, processorSeconds };
+    }
+    case "tests":
+      return runTests(name, work, options);
+  }
+}
+
+export const withoutProcess = (outcome: Outcome): Execution => ({ outcome, output: "", processorSeconds: 0 });
+
+async function download(name: string, what: Download): Promise<Outcome> {
+  const obstacle = downloads[what].obstacle();
+  if (obstacle !== undefined) return skipped(name, obstacle);
+  try {
+    await downloads[what].ensure();
+    return { ...succeeded, passed: 0 };
+  } catch (error) {
+    return failed(name, errorMessage(error));
+  }
+}
+
+async function runTests(
+  name: string,
+  { files, environment }: { readonly files: readonly string[]; readonly environment: Environment },
+  { testArguments, isVerbose }: ExecuteOptions,
+): Promise<Execution> {
+  const folder = mkdtempSync(join(tmpdir(), "kubun-report-"));
+  try {
+    const reportFile = Bun.file(join(folder, "junit.xml"));
+    const command = [
+      ...prefixOf(environment),
+      process.execPath,
+      "test",
+      `--timeout=${testMsMax}`,
+      "--reporter=junit",
+      `--reporter-outfile=${reportFile.name}`,
+      ...(isVerbose ? [] : ["--only-failures"]),
+      ...testArguments,
+      ...files.map((file) => `./${file}`),
+    ];
+    const env: Record<string, string> = usesBinary(environment)
+      ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
+      : {};
+    const { exitCode, output, processorSeconds } = await spawn(command, env, isVerbose);
+    const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
+    return { outcome: readTestRun({ name, files, exitCode, output, report }), output, processorSeconds };
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function prefixOf(environment: Environment): readonly string[] {
+  if (environment === "shared") return [];
+  const unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const inNamespaces = [...unshare, "bash", join(import.meta.dir, "in-namespaces.sh")];
+  return environment === "docker" && Bun.which("dockerd") ? [...inNamespaces, "scripts/with-docker.sh"] : inNamespaces;
+}
+
+async function spawn(command: readonly string[], env: Readonly<Record<string, string>>, isVerbose: boolean) {
+  const child = Bun.spawn([...command], {
+    stdin: "ignore",
+    stdout: "pipe",
+    stderr: "pipe",
+    env: { ...process.env, FORCE_COLOR: "0", ...env },
+    timeout: jobMsMax,
+    killSignal: "SIGKILL",
+  });
+  let output = "";
+  const collect = async (stream: ReadableStream<Uint8Array>): Promise<void> => {
+    const decoder = new TextDecoder();
+    for await (const chunk of stream) {
+      if (isVerbose) process.stdout.write(chunk);
+      output += decoder.decode(chunk, { stream: true });
+    }
+  };
+  const [exitCode] = await Promise.all([child.exited, collect(child.stdout), collect(child.stderr)]);
+  return { exitCode, output, processorSeconds: Number(child.resourceUsage()?.cpuTime.total ?? 0) / 1e6 };
+}

@@ -1,0 +1,96 @@
+/** The outcome of a job, and how it is read from the report and the output of `bun test`. */
+import { resolve } from "node:path";
+import { readSkipLines } from "#test/support/skip.ts";
+
+export interface Failure {
+  /** The file and the name of a test, or the name of a job. */
+  readonly subject: string;
+  readonly reason: string;
+}
+
+export interface Skip {
+  /** A file, or the name of a job. */
+  readonly subject: string;
+  /** The number of skipped tests. It is 0 if a file has left out a variant of its tests. */
+  readonly count: number;
+  /** Empty if the file has given no reason. */
+  readonly reasons: readonly string[];
+}
+
+export interface Outcome {
+  readonly passed: number;
+  readonly failures: readonly Failure[];
+  readonly skips: readonly Skip[];
+  readonly files: readonly { readonly file: string; readonly seconds: number }[];
+}
+
+const nothing: Outcome = { passed: 0, failures: [], skips: [], files: [] };
+
+export const succeeded: Outcome = { ...nothing, passed: 1 };
+export const failed = (subject: string, reason: string): Outcome => ({ ...nothing, failures: [{ subject, reason }] });
+export const skipped = (subject: string, reason: string): Outcome => ({
+  ...nothing,
+  skips: [{ subject, count: 1, reasons: [reason] }],
+});
+
+export interface TestRun {
+  readonly name: string;
+  readonly files: readonly string[];
+  readonly exitCode: number;
+  /** Standard output and standard error together. */
+  readonly output: string;
+  /** The JUnit report. It is undefined if the process has crashed. */
+  readonly report: string | undefined;
+}
+
+/** A process that crashes, a file without a test, and an exit code that no test explains are failures, too. */
+export function readTestRun({ name, files, exitCode, output, report }: TestRun): Outcome {
+  if (report === undefined) return failed(name, `bun test ended with ${exitCode} and no report:\n${tail(output)}`);
+  const suites = list((Bun.XML.parse(report) as unknown as { testsuites: Suite }).testsuites.testsuite);
+  const skipLines = readSkipLines(output);
+  const failures: Failure[] = [];
+  const skips: Skip[] = [];
+  let passed = 0;
+  for (const file of files) {
+    const cases = suites.filter((suite) => resolve(suite["@file"]) === resolve(file)).flatMap(casesOf);
+    const reasons = [...new Set(skipLines.filter((line) => line.file === file).map((line) => line.reason))];
+    const count = cases.filter((each) => each.skipped !== undefined).length;
+    if (count > 0 || reasons.length > 0) skips.push({ subject: file, count, reasons });
+    else if (cases.length === 0) failures.push({ subject: file, reason: "the file has run no test" });
+    for (const each of cases) {
+      const [failure] = list(each.failure);
+      const subject = [file, each["@classname"], each["@name"]].filter((part) => part !== "").join(" > ");
+      if (failure) failures.push({ subject, reason: failure["#text"] ?? failure["@message"] ?? "" });
+      else if (each.skipped === undefined) passed++;
+    }
+  }
+  if (exitCode !== 0 && failures.length === 0) {
+    failures.push({ subject: name, reason: `bun test ended with ${exitCode}:\n${tail(output)}` });
+  }
+  const times = suites.map((suite) => ({ file: suite["@file"], seconds: Number(suite["@time"]) }));
+  return { passed, failures, skips, files: times };
+}
+
+/** The last lines of the output of a program, where most programs say why they have failed. */
+export const tail = (output: string): string => output.trimEnd().split("\n").slice(-18).join("\n");
+
+/** `Bun.XML` gives one child as it is, and several children as an array. */
+type Children<T> = T | readonly T[] | undefined;
+
+interface Suite {
+  readonly "@file": string;
+  readonly "@time": string;
+  readonly testsuite: Children<Suite>;
+  readonly testcase: Children<Case>;
+}
+
+interface Case {
+  readonly "@name": string;
+  readonly "@classname": string;
+  readonly failure: Children<{ readonly "@message"?: string; readonly "#text"?: string }>;
+  readonly skipped?: unknown;
+}
+
+const list = <T>(children: Children<T>): readonly T[] => (children === undefined ? [] : ([children].flat() as T[]));
+
+const casesOf = (suite: Suite): readonly Case[] => [...list(suite.testcase), ...list(suite.testsuite).flatMap(casesOf)];

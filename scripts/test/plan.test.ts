@@ -1,0 +1,36 @@
+import { expect, test } from "bun:test";
+import { planJobs, type Selection } from "./plan.ts";
+
+const plan = (selection: Partial<Selection>) =>
+  planJobs({ files: [], checks: [], withBuild: false, withConformance: false, isRoot: true, ...selection });
+
+test("the files of a folder share a process, and each end-to-end file has its own", () => {
+  const files = [
+    "src/api/a.test.ts",
+    "src/api/b/c.test.ts",
+    "src/lib/d.test.ts",
+    "test/e2e/e.test.ts",
+    "test/e2e/f.test.ts",
+  ];
+  expect(plan({ files }).flatMap(({ work }) => (work.type === "tests" ? [work.files] : []))).toEqual([
+    ["test/e2e/e.test.ts"],
+    ["test/e2e/f.test.ts"],
+    ["src/api/a.test.ts", "src/api/b/c.test.ts"],
+    ["src/lib/d.test.ts"],
+  ]);
+});
+
+test("an end-to-end file waits for the build and for its tools", () => {
+  const jobs = plan({ files: ["test/e2e/cri.test.ts"], withBuild: true });
+  const before = ["download kubectl", "download busybox", "download curl", "download containerd", "build"];
+  expect(jobs.map(({ name }) => name)).toEqual([...before, "test/e2e/cri.test.ts"]);
+  expect(jobs.at(-1)!.needs.toSorted()).toEqual(before.toSorted());
+});
+
+test("without root, a file is loaded without namespaces and downloads, and conformance is a skip", () => {
+  const jobs = plan({ files: ["test/e2e/cri.test.ts"], withConformance: true, isRoot: false });
+  expect(jobs.map(({ work }) => work)).toEqual([
+    { type: "tests", files: ["test/e2e/cri.test.ts"], environment: "shared" },
+    { type: "skip", reason: "the tests need root" },
+  ]);
+});

@@ -1,0 +1,97 @@
+/** Turns a selection of test files into jobs. */
+import type { Download } from "./downloads.ts";
+import { type Environment, placementOf, rowOf, usesBinary } from "./tiers.ts";
+
+/** The summary shows the time of each stage. Stages overlap. */
+export type Stage = "downloads" | "build" | "checks" | "in process" | "as root" | "end to end" | "conformance";
+
+export type Work =
+  | { readonly type: "download"; readonly download: Download }
+  | { readonly type: "command"; readonly command: readonly string[] }
+  | { readonly type: "tests"; readonly files: readonly string[]; readonly environment: Environment }
+  | { readonly type: "skip"; readonly reason: string };
+
+export interface Job {
+  readonly name: string;
+  readonly stage: Stage;
+  /** The names of the jobs that must have succeeded before this one starts. */
+  readonly needs: readonly string[];
+  /** No other job may run at the same time. */
+  readonly isExclusive: boolean;
+  readonly work: Work;
+}
+
+export interface Selection {
+  readonly files: readonly string[];
+  readonly checks: readonly { readonly name: string; readonly command: readonly string[] }[];
+  readonly withBuild: boolean;
+  readonly withConformance: boolean;
+  readonly isRoot: boolean;
+}
+
+/** The jobs in the order in which they should start. */
+export function planJobs(selection: Selection): readonly Job[] {
+  const { files, checks, withBuild, withConformance, isRoot } = selection;
+  // The build also writes files that tests in the process read: the sites, and the descriptions of types.
+  const built = withBuild ? ["build"] : [];
+  const tests = groupFiles(files).map((group) => testJob(group, built, isRoot));
+  const needed = new Set(tests.flatMap(({ needs }) => needs));
+  const downloads = [...new Set(files.flatMap((file) => placementOf(file).downloads))];
+  return [
+    ...downloads.map(downloadJob).filter(({ name }) => needed.has(name)),
+    ...(withBuild ? [commandJob("build", "build", ["bun", "scripts/build.ts"])] : []),
+    ...checks.map(({ name, command }) => commandJob(`check ${name}`, "checks", command)),
+    ...tests,
+    ...(withConformance ? [conformanceJob(built, isRoot)] : []),
+  ];
+}
+
+interface Group {
+  readonly name: string;
+  readonly files: readonly string[];
+}
+
+/** The files of a group run in one process. They have the same row in the table, and the same folder. */
+function groupFiles(files: readonly string[]): readonly Group[] {
+  const groups = Map.groupBy(
+    files.toSorted((a, b) => rowOf(a) - rowOf(b)),
+    (file) => `${rowOf(file)} ${placementOf(file).environment === "shared" ? folderOf(file) : file}`,
+  );
+  return [...groups.values()].map((group) => ({
+    name: group.length === 1 ? group[0]! : `${folderOf(group[0]!)} (${group.length} files)`,
+    files: group,
+  }));
+}
+
+/** Such as `src/api`, `test/raft` and `test/integration/kubelet`. */
+function folderOf(file: string): string {
+  const depth = file.startsWith("test/integration/") ? 3 : 2;
+  return file.split("/").slice(0, -1).slice(0, depth).join("/");
+}
+
+function testJob({ name, files }: Group, built: readonly string[], isRoot: boolean): Job {
+  const { environment, downloads } = placementOf(files[0]!);
+  const stage = environment === "shared" ? "in process" : usesBinary(environment) ? "end to end" : "as root";
+  if (environment !== "shared" && !isRoot) {
+    // The file is still loaded: it may have tests that need no root, and it reports the others as skipped.
+    return { name, stage, needs: built, isExclusive: false, work: { type: "tests", files, environment: "shared" } };
+  }
+  const needs = [...built, ...downloads.map((download) => downloadJob(download).name)];
+  return { name, stage, needs, isExclusive: environment === "alone", work: { type: "tests", files, environment } };
+}
+
+function downloadJob(download: Download): Job {
+  const work = { type: "download", download } as const;
+  return { name: `download ${download}`, stage: "downloads", needs: [], isExclusive: false, work };
+}
+
+function commandJob(name: string, stage: Stage, command: readonly string[]): Job {
+  return { name, stage, needs: [], isExclusive: false, work: { type: "command", command } };
+}
+
+function conformanceJob(built: readonly string[], isRoot: boolean): Job {
+  const work: Work = isRoot
+    ? { type: "command", command: ["bun", "scripts/conformance.ts", "--quick"] }
+    : { type: "skip", reason: "the tests need root" };
+  return { name: "conformance --quick", stage: "conformance", needs: built, isExclusive: true, work };
+}

@@ -1,0 +1,57 @@
+/** Runs jobs side by side, and prints their progress and the summary. */
+import { styleText } from "node:util";
+import { execute, type ExecuteOptions, withoutProcess } from "./execute.ts";
+import { failed } from "./outcome.ts";
+import type { Job } from "./plan.ts";
+import { nextJob } from "./schedule.ts";
+import { type Paint, progressLine, type Result, summarize } from "./summary.ts";
+
+export interface RunOptions extends ExecuteOptions {
+  /** The number of jobs of one lane that run at the same time (schedule.ts). */
+  readonly width: number;
+  /** Lines for the summary. */
+  readonly notes: readonly string[];
+}
+
+const paint: Paint = (colour, text) => (process.stdout.isTTY && !process.env.NO_COLOR ? styleText(colour, text) : text);
+
+/** Resolves with whether the run has passed. */
+export async function runJobs(jobs: readonly Job[], options: RunOptions): Promise<boolean> {
+  const startMs = performance.now();
+  const now = (): number => (performance.now() - startMs) / 1000;
+  const waiting = new Set(jobs);
+  const running = new Map<Job, Promise<void>>();
+  const results: Result[] = [];
+
+  async function run(job: Job): Promise<void> {
+    const start = now();
+    const broken = results.find((other) => job.needs.includes(other.job.name) && other.outcome.failures.length > 0);
+    const { outcome, output, processorSeconds } = broken
+      ? withoutProcess(failed(job.name, `the job did not run, because "${broken.job.name}" has failed`))
+      : await execute(job, options);
+    const result = { job, outcome, start, end: now(), processorSeconds };
+    results.push(result);
+    if (outcome.failures.length > 0 && !options.isVerbose) console.log(output.trimEnd());
+    console.log(progressLine(result, { done: results.length, total: jobs.length }, paint));
+  }
+
+  while (waiting.size + running.size > 0) {
+    const ended = new Set(results.map(({ job }) => job.name));
+    const job = nextJob({ waiting: [...waiting], running: [...running.keys()], ended }, options.width);
+    if (job === undefined) {
+      await Promise.race(running.values());
+      continue;
+    }
+    waiting.delete(job);
+    running.set(
+      job,
+      run(job).finally(() => running.delete(job)),
+    );
+  }
+
+  // The tests that a name pattern leaves out count as skipped.
+  const isCi = process.env.CI === "true" && options.testArguments.length === 0;
+  const { text, hasPassed } = summarize(results, { isCi, notes: options.notes, paint });
+  console.log(text);
+  return hasPassed;
+}

@@ -1,0 +1,35 @@
+/** Decides which jobs run side by side. */
+import type { Job, Stage } from "./plan.ts";
+
+/**
+ * Each lane has its own limit. Tests in namespaces mostly wait for a cluster and the others mostly compute, so the
+ * processors stay busy when both kinds run at the same time.
+ */
+const lanes = {
+  downloads: "network",
+  build: "computing",
+  checks: "computing",
+  "in process": "computing",
+  "as root": "namespaces",
+  "end to end": "namespaces",
+  conformance: "namespaces",
+} as const satisfies Record<Stage, string>;
+
+export interface Progress {
+  /** In the order in which they should start. */
+  readonly waiting: readonly Job[];
+  readonly running: readonly Job[];
+  /** The names of the jobs that have ended. */
+  readonly ended: ReadonlySet<string>;
+}
+
+/** The job that may start now, or undefined. Exclusive jobs run last. `width` is the limit of each lane. */
+export function nextJob({ waiting, running, ended }: Progress, width: number): Job | undefined {
+  const ordinary = waiting.filter((job) => !job.isExclusive);
+  if (ordinary.length === 0) return running.length === 0 ? waiting[0] : undefined;
+  return ordinary.find(
+    ({ stage, needs }) =>
+      needs.every((name) => ended.has(name)) &&
+      running.filter((other) => lanes[other.stage] === lanes[stage]).length < width,
+  );
+}

@@ -1,0 +1,46 @@
+/** The skips that CI accepts. With `CI=true` every other skip is a failure, so that no run passes because it did not run. */
+import type { Failure, Skip } from "./outcome.ts";
+
+/** The reasons as the tests give them to `cannotRun`. A missing download or the lack of root is never among them. */
+export const acceptedReasons: readonly string[] = [
+  // The kernel and the devices of a CI service cannot be chosen.
+  "this kernel lacks IPv6",
+  "this kernel lacks the socket expression of nftables",
+  "this kernel has not loaded nf_conntrack",
+  "this kernel has no keyrings",
+  "this machine has switched IPv6 off",
+  "this machine has no /dev/fuse",
+  "this machine has no /dev/net/tun",
+  "this machine cannot make a loop device",
+  "this machine cannot mount a file system of mkfs.btrfs with quotas",
+  "this machine cannot mount a file system of mkfs.ext4 with quotas",
+  "this machine cannot mount a file system of mkfs.xfs with quotas",
+
+  // No machine has both versions of control groups in full.
+  "this machine has no control groups of version 1",
+  "this machine has no control groups of version 2",
+  "this machine has no /sys/fs/cgroup/unified",
+
+  // The suite needs only Node, npm and apt, and it does not install these programs on the machine.
+  "QEMU for the other architecture is not installed",
+  "the command iptables is not installed (package iptables)",
+  "ip is not installed",
+  "jq is not installed",
+  "openssl is not installed",
+  "systemd is not installed",
+
+  // These tests belong to commands that are run by hand.
+  "only npm run upstream downloads the API samples of upstream",
+  "only bun scripts/sample-apiserver.ts builds the sample API server, which takes minutes",
+  "etcdctl check perf needs a quiet machine, and KUBUN_LONG_TESTS=1",
+];
+
+/** One failure for each file that has skipped tests without a reason, or for a reason that is not accepted. */
+export function unacceptedSkips(skips: readonly Skip[], accepted = acceptedReasons): readonly Failure[] {
+  return skips.flatMap(({ subject, reasons }) => {
+    if (reasons.length === 0) return [{ subject, reason: "tests were skipped without a reason from cannotRun" }];
+    const others = reasons.filter((reason) => !accepted.includes(reason));
+    if (others.length === 0) return [];
+    return [{ subject, reason: `CI accepts only the skips in scripts/test/skips.ts, and not: ${others.join("; ")}` }];
+  });
+}

@@ -1,0 +1,57 @@
+import { expect, test } from "bun:test";
+import { failed, type Outcome, skipped, succeeded } from "./outcome.ts";
+import type { Stage } from "./plan.ts";
+import { type Result, summarize } from "./summary.ts";
+
+function result(stage: Stage, start: number, end: number, outcome: Outcome): Result {
+  const job = { name: stage, stage, needs: [], isExclusive: false, work: { type: "skip", reason: "" } } as const;
+  return { job, outcome, start, end, processorSeconds: 1 };
+}
+
+const options = { isCi: false, notes: [], paint: (_: string, text: string) => text };
+const lastLine = ({ text }: { text: string }) => text.split("\n").at(-1);
+
+test("the summary has the times, the skips and the failures, and ends with the counts", () => {
+  const files = [
+    { file: "quick.test.ts", seconds: 1 },
+    { file: "slow.test.ts", seconds: 7 },
+  ];
+  const results = [
+    result("in process", 0, 8, { ...succeeded, passed: 5, files }),
+    result("end to end", 2, 3, skipped("pods.test.ts", "the tests need root")),
+    result("end to end", 3, 12, failed("nodes.test.ts > join", "not within 60000 ms")),
+  ];
+  const { text, hasPassed } = summarize(results, { ...options, notes: ["The seed is 7."] });
+  expect(hasPassed).toBe(false);
+  expect(text).toBe(`
+Slowest files:
+     7.0 s  slow.test.ts
+     1.0 s  quick.test.ts
+
+Stages, which overlap:
+     8.0 s    1.0 s CPU  in process
+    10.0 s    2.0 s CPU  end to end
+    12.0 s    3.0 s CPU  all
+
+Skipped:
+  1 because the tests need root
+      pods.test.ts
+
+Failed:
+  nodes.test.ts > join
+      not within 60000 ms
+
+The seed is 7.
+5 passed, 1 failed, 1 skipped`);
+});
+
+test("the last line leaves out a count of no skips", () => {
+  expect(lastLine(summarize([result("build", 0, 1, succeeded)], options))).toBe("1 passed, 0 failed");
+});
+
+test("a skip that is not accepted fails only in CI", () => {
+  const results = [result("end to end", 0, 1, skipped("pods.test.ts", "the tests need root"))];
+  expect(summarize(results, options).hasPassed).toBe(true);
+  const inCi = summarize(results, { ...options, isCi: true });
+  expect([inCi.hasPassed, lastLine(inCi)]).toEqual([false, "0 passed, 1 failed, 1 skipped"]);
+});

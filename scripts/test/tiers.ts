@@ -1,0 +1,101 @@
+/** Which test file belongs to which command, how it is run, and which programs it needs. */
+import type { Download } from "./downloads.ts";
+
+/** `npm run test:unit`, `npm test` and `npm run test:full`. Each tier contains the tiers before it. */
+export const tiers = ["unit", "default", "full"] as const;
+export type Tier = (typeof tiers)[number];
+
+/**
+ * - `shared`: the files of a folder share one process, so that they load the modules once.
+ * - `root`: the file has a process of its own, in new namespaces for the network, mounts and processes.
+ * - `docker`: like `root`, with a Docker daemon of its own.
+ * - `binary`: like `root`, with dist/agent, kubectl, busybox and curl.
+ * - `alone`: like `binary`, while no other test runs.
+ */
+export type Environment = "shared" | "root" | "docker" | "binary" | "alone";
+
+export interface Placement {
+  readonly tier: Tier;
+  readonly environment: Environment;
+  readonly downloads: readonly Download[];
+}
+
+/** The glob does not contain the suffix `.test.ts`. */
+type Row = readonly [glob: string, tier: Tier, environment: Environment, ...downloads: Download[]];
+
+/** The first row that matches a file applies. The last row matches every file. Files start in the order of the rows. */
+export const table: readonly Row[] = [
+  // End-to-end tests.
+  ["test/e2e/slow-nodes", "full", "alone"],
+  ["test/e2e/docs", "full", "binary", "etcdctl", "docker"],
+  ["test/e2e/{faults,chaos,node-loss,upgrade,soak,install}", "full", "binary"],
+  ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
+  ["test/e2e/join", "full", "binary", "etcdctl"],
+  ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
+  ["test/e2e/dashboard/*", "full", "binary", "chromium"],
+  ["test/e2e/clients", "full", "binary", "client-go", "python"],
+  ["test/e2e/devices", "full", "binary", "device-driver"],
+  ["test/e2e/cri", "full", "binary", "containerd"],
+  ["test/e2e/docker", "full", "binary", "docker"],
+  ["test/e2e/etcd", "full", "binary", "etcd", "etcdctl"],
+  ["test/e2e/registry", "full", "binary", "registry"],
+  ["test/e2e/{nodes,workload,kubectl,pods,services,ingress,crash}", "default", "binary"],
+  ["test/{e2e,attack/agent}/**/*", "full", "binary"],
+
+  // Tests that use the kernel as root.
+  ["test/conformance/runtime/cri", "full", "root", "busybox", "containerd"],
+  ["test/conformance/runtime/docker", "full", "docker", "busybox", "docker"],
+  [
+    "src/node/runtime/embedded/agent/{embedded-runtime,shim-supervisor,unusual-images,usage}",
+    "default",
+    "root",
+    "busybox",
+  ],
+  ["test/{conformance/runtime,integration/kubelet}/embedded", "default", "root", "busybox"],
+  ["src/node/runtime/images/images", "default", "root", "registry"],
+  ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],
+  ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
+  ["src/node/{network/network,network/dual-stack,policy/nft-policy-table,dns/address}", "default", "root"],
+  ["src/node/kubelet/linux/{linux-host,storage/storage-host}", "default", "root"],
+  ["{src/lib/netlink/netlink,test/integration/images/cluster-images}", "default", "root"],
+
+  // Comparisons with programs of other projects.
+  ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
+  ["test/{docs,support}/browser", "full", "shared", "chromium"],
+  ["test/portable/*", "full", "shared", "deno", "node"],
+  ["test/integration/apiserver/sample-apiserver", "full", "shared", "kubectl", "etcd"],
+
+  // Long computations.
+  ["test/sim/mutations-found", "full", "shared"],
+  ["test/{sim/scenarios,integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
+  ["test/{attack/overload,fuzz/time/time}", "full", "shared"],
+
+  ["test/integration/install-script", "default", "shared", "curl"],
+  ["test/integration/apiserver/*", "default", "shared", "kubectl"],
+  ["test/*/**/*", "default", "shared"],
+  ["**/*", "unit", "shared"],
+];
+
+/** The index of the row of `table` that applies to a test file. */
+export const rowOf = (file: string): number => table.findIndex(([glob]) => new Bun.Glob(`${glob}.test.ts`).match(file));
+
+/** `file` is relative to the repository, and ends with `.test.ts`. */
+export function placementOf(file: string): Placement {
+  const row = table[rowOf(file)];
+  if (row === undefined) throw new Error(`${file} is not a test file`);
+  const [, tier, environment, ...downloads] = row;
+  return {
+    tier,
+    environment,
+    downloads: usesBinary(environment) ? ["kubectl", "busybox", "curl", ...downloads] : downloads,
+  };
+}
+
+export const usesBinary = (environment: Environment): boolean => environment === "binary" || environment === "alone";
+
+export const isInTier = (file: string, tier: Tier): boolean =>
+  tiers.indexOf(placementOf(file).tier) <= tiers.indexOf(tier);
+
+/** All test files of the repository, which is the current folder. */
+export const findTestFiles = (): readonly string[] =>
+  [...new Bun.Glob("{src,cmd,test,bench,scripts}/**/*.test.ts").scanSync()].toSorted();

@@ -1,0 +1,59 @@
+/** Images travel between the nodes of a cluster without a registry. */
+import { describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { Segment } from "#lab/chaos/segment.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { Cluster, obstacle, run } from "./harness.ts";
+import { busyboxTar } from "./images.ts";
+
+describe.skipIf(cannotRun(obstacle))("a server with a worker", () => {
+  test("an image that is imported on one of them runs on the other, and only nodes get its files", async () => {
+    using segment = new Segment(2);
+    await using stack = new AsyncDisposableStack();
+    const [server, worker] = segment.machines.map(({ name, inside }) =>
+      stack.use(new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside })),
+    ) as [Cluster, Cluster];
+    await server.start();
+    const { stdout: token } = await server.cli(["token", "create", "--role", "worker"]);
+    await worker.join(segment.machines[0]!.address, token.trim());
+    const tar = join(testFolder(), "root.tar");
+    await Bun.write(tar, await busyboxTar());
+    const importOn = (node: Cluster, name: string, word: string) =>
+      node.cli(["image", "import", tar, name, "-c", `CMD ["echo", "${word}"]`, "--data-dir", node.dataDirectory]);
+    let count = 0;
+    const start = async (image: string, nodeName: string) => {
+      const overrides = JSON.stringify({ spec: { nodeName } });
+      await server.must(["run", `p${++count}`, `--image=${image}`, "--restart=Never", `--overrides=${overrides}`]);
+      return `pod/p${count}`;
+    };
+    const outputOf = async (pod: string) => {
+      await server.must(["wait", pod, "--for=jsonpath={.status.phase}=Succeeded", "--timeout=50s"]);
+      return (await server.must(["logs", pod])).trim();
+    };
+
+    const early = await start("kubun.local/tool", "m1");
+    await eventually("it waits", async () => (await server.must(["get", early])).includes("ImagePullBackOff"));
+    expect(await importOn(worker, "kubun.local/tool", "up")).toMatchObject({ code: 0, stderr: "" });
+    expect(await outputOf(early)).toBe("up");
+    for (const word of ["first", "second"]) {
+      await importOn(server, "web:1", word);
+      expect(await outputOf(await start("web:1", "m2"))).toBe(word);
+    }
+    expect((await importOn(worker, "nginx", "evil")).stderr).toContain("nginx:latest is only on this node");
+
+    const digest = await server.must(["get", "clusterimages", "-o", "jsonpath={.items[0].spec.digest}"]);
+    const url = `https://${segment.machines[0]!.address}:10250/images/blobs/${digest}`;
+    const statusAs = async (name: string) => {
+      const pair = [
+        "--cert",
+        `${worker.dataDirectory}/pki/${name}.crt`,
+        "--key",
+        `${worker.dataDirectory}/pki/${name}.key`,
+      ];
+      return (await run(segment.machines[1]!.inside(["curl", "-sko/dev/null", "-w%{http_code}", ...pair, url]))).stdout;
+    };
+    expect([await statusAs("kubelet"), await statusAs("dns")]).toEqual(["200", "403"]);
+  });
+});

@@ -1,0 +1,155 @@
+/** Nodes that are paused or cut off keep their pods, and a pod with a fence never runs twice. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { Segment } from "#lab/chaos/segment.ts";
+import { eventually } from "../support/eventually.ts";
+import { cannotRun } from "../support/skip.ts";
+import { Cluster, obstacle } from "./harness.ts";
+import { busyboxImage, selfImage } from "./images.ts";
+import { get, ThreeMachines } from "./three-machines.ts";
+
+describe.skipIf(cannotRun(obstacle))("three machines", () => {
+  let cluster: ThreeMachines;
+  let machines: ThreeMachines["machines"];
+  let nodes: ThreeMachines["nodes"];
+  let first: Cluster;
+
+  beforeAll(async () => {
+    cluster = new ThreeMachines();
+    ({ machines, nodes, first } = cluster);
+    await cluster.start();
+  });
+
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  /** All pods by UID, with their containers: a restart or a replacement changes the text. */
+  const running = async () => {
+    const { items } = JSON.parse(await first.must(["get", "pods", "-o", "json"]));
+    return items
+      .filter(({ metadata }: { metadata: { deletionTimestamp?: string } }) => !metadata.deletionTimestamp)
+      .map((pod: { metadata: { uid: string }; status: { containerStatuses: { containerID: string }[] } }) =>
+        [pod.metadata.uid, ...pod.status.containerStatuses.map(({ containerID }) => containerID)].join(),
+      )
+      .sort();
+  };
+
+  test("a node whose agent is paused for 20 s loses nothing", async () => {
+    await first.must(["apply", "-f", "-"], { stdin: bareManifest });
+    await first.must(["wait", "pod/bare", "--for=condition=Ready", "--timeout=60s"]);
+    const before = await running();
+    const { pid } = nodes[2]!.agent!;
+    process.kill(pid, "SIGSTOP");
+    try {
+      await eventually("the node is not ready", async () => !(await cluster.isReady("m3")));
+      await Bun.sleep(20_000);
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    await eventually("the node is ready", () => cluster.isReady("m3"));
+    expect(await running()).toEqual(before);
+  });
+
+  test("a node that is cut off from the leader only loses nothing", async () => {
+    const { stdout } = await first.cli(["member", "list", "-o", "json"]);
+    const leader = JSON.parse(stdout).find(({ role }: { role: string }) => role === "leader").name;
+    const victim = machines.find(({ name }) => name !== leader && name !== "m1")!;
+    const before = await running();
+    victim.setDeaf(machines.filter(({ name }) => name === leader));
+    try {
+      await eventually("the node is not ready", async () => !(await cluster.isReady(victim.name)));
+      await Bun.sleep(20_000);
+    } finally {
+      victim.setDeaf([]);
+    }
+    await eventually("the node is ready", () => cluster.isReady(victim.name));
+    expect(await running()).toEqual(before);
+  });
+
+  test("a node that is cut off stops a pod with a fence before the pod starts on another node", async () => {
+    await first.must(["apply", "-f", "-"], { stdin: fencedManifest });
+    await first.must(["rollout", "status", "deployment/single", "--timeout=60s"]);
+    const [old] = await cluster.pods("single");
+    const machine = machines.find(({ name }) => name === old!.node)!;
+    const answers = async () => (await get(machine, `http://${old!.ip}:8080/`)).code === 0;
+    expect(await answers()).toBe(true);
+    let hasRunTwice = false;
+    machine.setConnected(false);
+    try {
+      await eventually(
+        "it is replaced",
+        async () => {
+          const other = (await cluster.pods("single")).find(({ name }) => name !== old!.name);
+          // The old container is checked after the new one: if it still runs now, both were running at the same time.
+          if (other !== undefined) hasRunTwice ||= await answers();
+          return other?.ip !== undefined;
+        },
+        60_000,
+      );
+    } finally {
+      machine.setConnected(true);
+    }
+    expect(hasRunTwice).toBe(false);
+    await eventually("the node is back", () => cluster.isReady(machine.name));
+    expect(await answers()).toBe(false);
+  });
+});
+
+describe.skipIf(cannotRun(obstacle))("a server with two workers", () => {
+  test("loses no pods when the server is cut off from both", async () => {
+    using segment = new Segment(3);
+    const flags = ["--runtime", "simulated", "--disable", "proxy,dns", "--log-level", "warn"];
+    await using stack = new AsyncDisposableStack();
+    const [server, ...workers] = segment.machines.map(({ name, inside }) =>
+      stack.use(new Cluster(["--node-name", name, ...flags], { bind: "0.0.0.0", wrap: inside })),
+    );
+    await server!.start();
+    const { stdout: token } = await server!.cli(["token", "create", "--role", "worker"]);
+    for (const worker of workers) await worker.join(segment.machines[0]!.address, token.trim());
+    await server!.must(["create", "deployment", "web", "--image=example.com/web", "--replicas=6"]);
+    await server!.must(["wait", "deployment/web", "--for=condition=Available", "--timeout=60s"]);
+    const pods = async () => (await server!.must(["get", "pods", "-o", "name"])).split("\n").sort();
+    const readyNodes = async () => (await server!.must(["get", "nodes"])).split(" Ready ").length - 1;
+    await eventually("all nodes are ready", async () => (await readyNodes()) === 3);
+    const before = await pods();
+    segment.machines[0]!.setConnected(false);
+    await eventually("the workers are not ready", async () => (await readyNodes()) === 1);
+    await Bun.sleep(15_000);
+    segment.machines[0]!.setConnected(true);
+    await eventually("all nodes are ready", async () => (await readyNodes()) === 3);
+    expect(await pods()).toEqual(before);
+  });
+});
+
+const bareManifest = `
+apiVersion: v1
+kind: Pod
+metadata: { name: bare }
+spec:
+  nodeName: m3
+  terminationGracePeriodSeconds: 0
+  containers: [{ name: bare, image: "${busyboxImage}", imagePullPolicy: Never, command: ["sleep", "100000"] }]
+`;
+
+const fencedManifest = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: single }
+spec:
+  replicas: 1
+  selector: { matchLabels: { app: single } }
+  template:
+    metadata:
+      labels: { app: single }
+      annotations: { kubun.dev/fence-after: 5s }
+    spec:
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions: [{ key: kubernetes.io/hostname, operator: NotIn, values: [m1] }]
+      containers:
+        - name: single
+          image: ${selfImage}
+          imagePullPolicy: Never
+          args: ["hello"]
+          readinessProbe: { httpGet: { path: /healthz, port: 8080 }, periodSeconds: 1 }
+`;

@@ -1,0 +1,116 @@
+/** A cluster of three servers on one network segment, with real containers: six pods `web` and three pods `probe`. */
+import { Segment, type SegmentMachine } from "#lab/chaos/segment.ts";
+import { eventually } from "../support/eventually.ts";
+import { Cluster, run } from "./harness.ts";
+import { buildSelf, busyboxImage, importBusybox, selfImage } from "./images.ts";
+
+export interface PodPlace {
+  readonly name: string;
+  readonly ip: string;
+  readonly node: string;
+}
+
+export class ThreeMachines implements AsyncDisposable {
+  readonly #segment = new Segment(3);
+  readonly machines = this.#segment.machines;
+  readonly nodes = this.machines.map(
+    ({ name, inside }) => new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside }),
+  );
+  readonly first = this.nodes[0]!;
+
+  /** Resolves when all pods are ready. */
+  async start(): Promise<void> {
+    const { first, nodes, machines } = this;
+    await first.start();
+    const { stdout: token } = await first.cli(["token", "create", "--uses", "2"]);
+    await Promise.all(nodes.slice(1).map((node) => node.join(machines[0]!.address, token.trim())));
+    await Promise.all([buildSelf(first), importBusybox(first)]);
+    // The other nodes copy the images now, because some tests cut the first one off.
+    for (const node of nodes.slice(1)) {
+      const pull = (image: string) => node.cli(["image", "pull", image, "--data-dir", node.dataDirectory]);
+      for (const image of [selfImage, busyboxImage])
+        await eventually(image, async () => (await pull(image)).code === 0, 90_000);
+    }
+    await first.must(["apply", "-f", "-"], { stdin: manifests });
+    for (const name of ["web", "probe"]) {
+      await first.must(["rollout", "status", `deployment/${name}`, "--timeout=60s"]);
+    }
+  }
+
+  /** Replaces all pods unless every node has pods of both Deployments. */
+  async spread(): Promise<void> {
+    for (const app of ["web", "probe"]) {
+      if (new Set((await this.pods(app)).map(({ node }) => node)).size === this.nodes.length) continue;
+      await this.first.must(["delete", "pods", "-l", `app=${app}`]);
+      await this.first.must(["rollout", "status", `deployment/${app}`, "--timeout=60s"]);
+    }
+  }
+
+  /** The pods with this label `app` that are not being deleted. */
+  async pods(app = "web"): Promise<readonly PodPlace[]> {
+    const { items } = JSON.parse(await this.first.must(["get", "pods", "-l", `app=${app}`, "-o", "json"]));
+    return items
+      .filter(({ metadata }: { metadata: { deletionTimestamp?: string } }) => !metadata.deletionTimestamp)
+      .map(({ metadata, spec, status }: Record<string, Record<string, string>>) => ({
+        name: metadata!["name"]!,
+        ip: status!["podIP"]!,
+        node: spec!["nodeName"]!,
+      }));
+  }
+
+  async isReady(name: string): Promise<boolean> {
+    return (await this.first.must(["get", "node", name])).includes(" Ready");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const node of this.nodes) await node[Symbol.asyncDispose]();
+    this.#segment[Symbol.dispose]();
+  }
+}
+
+export const get = (machine: SegmentMachine, url: string) => run(machine.inside(["curl", "-sS", "-m", "3", url]));
+
+const manifests = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: web }
+spec:
+  replicas: 6
+  selector: { matchLabels: { app: web } }
+  template:
+    metadata: { labels: { app: web } }
+    spec:
+      terminationGracePeriodSeconds: 1
+      topologySpreadConstraints:
+        - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: web } } }
+      containers:
+        - name: web
+          image: ${selfImage}
+          imagePullPolicy: Never
+          args: ["hello"]
+          env: [{ name: MESSAGE, value: across }]
+          readinessProbe: { httpGet: { path: /healthz, port: 8080 }, periodSeconds: 1 }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: probe }
+spec:
+  replicas: 3
+  selector: { matchLabels: { app: probe } }
+  template:
+    metadata: { labels: { app: probe } }
+    spec:
+      terminationGracePeriodSeconds: 0
+      topologySpreadConstraints:
+        - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: { matchLabels: { app: probe } } }
+      containers:
+        - { name: probe, image: "${busyboxImage}", imagePullPolicy: Never, command: ["sleep", "100000"] }
+---
+apiVersion: v1
+kind: Service
+metadata: { name: web }
+spec:
+  type: NodePort
+  selector: { app: web }
+  ports: [{ port: 80, targetPort: 8080, nodePort: 30080 }]
+`;

@@ -1,0 +1,52 @@
+/** Runs the simulator on a copy of the source that has a mutation. */
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { SeedResult } from "#lab/sim/index.ts";
+import { mutate, type Mutation } from "./mutations.ts";
+
+/** The first seed that fails on a copy with the mutation; without one, on an unchanged copy. */
+export async function findFailingSeed(
+  mutation: Mutation | undefined,
+  seedsMax: number,
+): Promise<{ readonly seed: number; readonly error: string } | undefined> {
+  const copy = mkdtempSync(join(tmpdir(), "kubun-mutation-"));
+  try {
+    for (const name of ["src/lib", "src/store", "src/lab/sim", "scripts/sim.ts", "package.json"]) {
+      cpSync(name, join(copy, name), { recursive: true });
+    }
+    symlinkSync(join(process.cwd(), "node_modules"), join(copy, "node_modules"));
+    for (const [file, text] of mutation ? mutate(mutation) : []) writeFileSync(join(copy, file), text);
+    return await firstFailure(copy, seedsMax);
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+async function firstFailure(
+  copy: string,
+  seeds: number,
+): Promise<{ readonly seed: number; readonly error: string } | undefined> {
+  const command = [process.execPath, "scripts/sim.ts", "--worker", "--seeds", `${seeds}`];
+  const child = Bun.spawn(command, { cwd: copy, stdin: "ignore", stdout: "pipe", stderr: "pipe" });
+  const decoder = new TextDecoder();
+  let rest = "";
+  let last = 0;
+  for await (const chunk of child.stdout) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
+    rest = lines.pop()!;
+    for (const line of lines) {
+      const result = JSON.parse(line) as SeedResult;
+      last = result.seed;
+      if (!("error" in result)) continue;
+      child.kill();
+      await child.exited;
+      return result;
+    }
+  }
+  const code = await child.exited;
+  // An unhandled rejection ends the process, and counts as a failure, too.
+  return code === 0
+    ? undefined
+    : { seed: last + 1, error: `ended: ${(await new Response(child.stderr).text()).slice(0, 150)}` };
+}

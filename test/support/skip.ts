@@ -1,0 +1,38 @@
+/** A test that is skipped says why. The summary of a run repeats the reasons, and CI accepts only known ones. */
+import { relative } from "node:path";
+import { kernelHas } from "#lib/netlink/index.ts";
+import { cachedTool, type ToolName } from "#scripts/tools.ts";
+
+/** Why a test cannot run on this machine. `undefined` and `false` mean that it can. */
+export type Obstacle = string | undefined | false;
+
+export const noRoot: Obstacle = process.getuid?.() !== 0 && "the tests need root";
+export const noIpv6: Obstacle = !kernelHas("IPv6") && "this kernel lacks IPv6";
+
+/** Tests download nothing. The runner downloads the tools that scripts/test/tiers.ts names for a file. */
+export const noTool = (name: ToolName): Obstacle =>
+  !cachedTool(name) && `${name} is not downloaded; npm test -- FILE downloads it`;
+
+/**
+ * Returns whether there is an obstacle, and prints the first one with the name of the present test file.
+ *
+ *     test.skipIf(cannotRun(noRoot, !existsSync("/dev/fuse") && "this machine has no /dev/fuse"))("…", () => {});
+ */
+export function cannotRun(...obstacles: readonly Obstacle[]): boolean {
+  const reason = obstacles.find((obstacle) => typeof obstacle === "string");
+  if (reason === undefined) return false;
+  const line = `skipped in ${relative(".", Bun.main)}: ${reason.split("\n")[0]}`;
+  if (line !== lastLine) console.log(line);
+  lastLine = line;
+  return true;
+}
+
+let lastLine = "";
+
+/** Finds the lines that `cannotRun` has printed. */
+export function readSkipLines(output: string): readonly { readonly file: string; readonly reason: string }[] {
+  return [...output.matchAll(/skipped in (\S+): (.+)$/gm)].map(([, file, reason]) => ({
+    file: file!,
+    reason: reason!,
+  }));
+}
