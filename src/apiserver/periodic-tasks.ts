@@ -2,9 +2,6 @@
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { WatchCache } from "./cache/watch-cache.ts";
 import type { Limits } from "./limits.ts";
-import { ageSharedObjects } from "./registry/shortcuts/shared-objects.ts";
-
-const ageIntervalMs = 10_000;
 
 export function startPeriodicTasks(of: {
   readonly world: World;
@@ -26,7 +23,6 @@ export function startPeriodicTasks(of: {
   const cancels = [
     repeat(world.clock, limits.watchWindowMs, forgetOldEvents),
     repeat(world.clock, limits.bookmarkIntervalMs, sendBookmarks),
-    repeat(world.clock, ageIntervalMs, ageSharedObjects),
   ];
   return () => cancels.forEach((cancel) => cancel());
 }

@@ -1,5 +1,5 @@
 /** Field sets as JSON. The text of sets that many objects share is kept. */
-import { Memo } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { PathElement } from "./path-element.ts";
 import type { FieldSet } from "./field-set.ts";
 
@@ -16,9 +16,14 @@ export function textOfFields(fields: FieldSet): string {
   if (known !== undefined) return known;
   let text = "";
   for (const element in fields)
-    text += `${text === "" ? "{" : ","}${keys.get(element)}:${textOfFields(fields[element]!)}`;
+    text += `${text === "" ? "{" : ","}${keys.getOrCreate(element, JSON.stringify)}:${textOfFields(fields[element]!)}`;
   return text === "" ? "{}" : `${text}}`;
 }
 
 /** Path elements as JSON strings. Most are names of fields. */
-const keys = new Memo<PathElement, string>(2_000, (element) => JSON.stringify(element));
+const keys = new Cache<PathElement, string>({
+  name: "field-keys",
+  bytesMax: 512 * 1024,
+  ageMs: 5 * 60_000,
+  bytesOf: (text) => text.length,
+});

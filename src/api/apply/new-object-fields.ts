@@ -3,6 +3,7 @@
  * same outline (fields and keys, without values) have the same fields, so the set and its text are kept by outline.
  */
 import { isJsonObject } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { compare } from "./compare.ts";
 import { difference, type FieldSet, union, withoutTrees } from "./field-set.ts";
@@ -10,51 +11,50 @@ import { keepText } from "./field-set-json.ts";
 import { elementOf, isBlank, type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
 import { type ApplyVersion, neverOwned } from "./version.ts";
 
-/** When more outlines are kept, all are dropped. */
-const outlinesMax = 1_000;
 /** Longer outlines are not kept: such large objects are rare, and seldom have the same outline. */
 const outlineLengthMax = 3_000;
 
-let known = new WeakMap<ApplyVersion, Map<string, FieldSet>>();
-let count = 0;
-/** By the JSON of the object without its name. */
-const byText = new WeakMap<ApplyVersion, Map<string, FieldSet>>();
-const textsMax = 200;
+interface KnownFields {
+  /** Objects of two kinds or versions can have the same outline, and different fields. */
+  readonly version: ApplyVersion;
+  readonly fields: FieldSet;
+}
+
+/** A set of fields and its text take about twelve times the length of the outline. */
+const byOutline = new Cache<string, KnownFields>({
+  name: "field-sets-by-outline",
+  bytesMax: 8 * 1024 * 1024,
+  ageMs: 5 * 60_000,
+  bytesOf: (_, outline) => 12 * outline.length,
+});
+/** By the JSON of the object without its name. The sets are those of `byOutline`. */
+const byText = new Cache<string, KnownFields>({
+  name: "field-sets-by-text",
+  bytesMax: 1024 * 1024,
+  ageMs: 5 * 60_000,
+  bytesOf: () => 50,
+});
 
 /** Objects of one controller differ only in their names. Comparing their JSON is cheaper than making an outline. */
 export function fieldsOfNew(object: object, version: ApplyVersion): FieldSet {
   const { metadata, ...rest } = object as Partial<KubeObject>;
   const { name = "", ...meta } = metadata ?? {};
   const text = JSON.stringify([name === "", meta, rest]);
-  const alike = byText.get(version);
-  const found = alike?.get(text);
-  if (found !== undefined) return found;
+  const known = byText.get(text);
+  if (known?.version === version) return known.fields;
   const fields = fieldsByOutline(object, version);
-  if (text.length > outlineLengthMax) return fields;
-  if (alike === undefined || alike.size >= textsMax) byText.set(version, new Map([[text, fields]]));
-  else alike.set(text, fields);
+  if (text.length <= outlineLengthMax) byText.set(text, { version, fields });
   return fields;
 }
 
 function fieldsByOutline(object: object, version: ApplyVersion): FieldSet {
   const outline = outlineOf(object, shapeOfType(version.type));
-  const found = known.get(version)?.get(outline);
-  if (found !== undefined) return found;
+  const known = byOutline.get(outline);
+  if (known?.version === version) return known.fields;
   const { modified, added } = compare({}, object, version.type);
   const fields = difference(withoutTrees(union(modified, added), version.reset), neverOwned);
-  if (outline.length <= outlineLengthMax) remember(version, outline, fields);
+  if (outline.length <= outlineLengthMax) byOutline.set(outline, { version, fields: keepText(fields) });
   return fields;
-}
-
-function remember(version: ApplyVersion, outline: string, fields: FieldSet): void {
-  if (count++ >= outlinesMax) {
-    known = new WeakMap();
-    count = 1;
-  }
-  const outlines = known.get(version);
-  if (outlines === undefined) known.set(version, new Map([[outline, fields]]));
-  else outlines.set(outline, fields);
-  keepText(fields);
 }
 
 /** Everything that the set of fields depends on. Lengths in front of names keep different outlines apart. */

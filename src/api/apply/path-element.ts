@@ -5,7 +5,7 @@
  *   k:{"name":"x"}  the element of a list that has these keys
  *   v:"x"           the element of a set that has this value
  */
-import { Memo } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 
 export type PathElement = string;
 
@@ -53,7 +53,7 @@ function compareElements(a: PathElement, b: PathElement): number {
   const right = b[0]!;
   if (left !== right) return "fkv".indexOf(left) - "fkv".indexOf(right);
   if (left === "f") return compareText(a, b);
-  return left === "k" ? compareEntries(entries.get(a), entries.get(b)) : compareValues(valueOf(a), valueOf(b));
+  return left === "k" ? compareEntries(entriesOf(a), entriesOf(b)) : compareValues(valueOf(a), valueOf(b));
 }
 
 const valueOf = (element: PathElement): unknown => JSON.parse(element.slice(2));
@@ -61,7 +61,14 @@ const valueOf = (element: PathElement): unknown => JSON.parse(element.slice(2));
 type Entries = readonly (readonly [string, unknown])[];
 
 /** The same few elements (types of conditions, names of containers) are compared again and again. */
-const entries = new Memo<PathElement, Entries>(1_000, (element) => Object.entries(valueOf(element) as object));
+const entries = new Cache<PathElement, Entries>({
+  name: "field-list-keys",
+  bytesMax: 512 * 1024,
+  ageMs: 5 * 60_000,
+  bytesOf: (_, element) => 150 + element.length,
+});
+const parseEntries = (element: PathElement): Entries => Object.entries(valueOf(element) as object);
+const entriesOf = (element: PathElement): Entries => entries.getOrCreate(element, parseEntries);
 
 const typeOrder = ["number", "string", "boolean", "object"];
 

@@ -2,6 +2,7 @@
  * Quantities of resources: `250m`, `1.5`, `128Mi`, `1e3`. They are exact: bigints in billionths. The canonical form,
  * which the API stores, has no fraction and the largest suffix that is possible without one.
  */
+import { Cache } from "#lib/cache/index.ts";
 
 export type QuantityFormat = "DecimalSI" | "BinarySI" | "DecimalExponent";
 
@@ -48,19 +49,19 @@ export function parseQuantity(text: string | number): Quantity {
   return quantity;
 }
 
-/** Results for short texts: most pods have the same few quantities. When full, the map is cleared. */
-const parsed = new Map<string | number, Quantity>();
-const parsedMax = 1_000;
-const parsedLengthMax = 20;
+/** Most pods have the same few quantities. */
+const parsed = new Cache<string | number, Quantity>({
+  name: "quantities",
+  bytesMax: 256 * 1024,
+  ageMs: 10 * 60_000,
+  bytesOf: () => 100,
+});
 
 export function tryParseQuantity(text: string | number): Quantity | undefined {
   const found = parsed.get(text);
   if (found) return found;
   const quantity = readQuantity(String(text));
-  if (quantity && String(text).length <= parsedLengthMax) {
-    if (parsed.size >= parsedMax) parsed.clear();
-    parsed.set(text, quantity);
-  }
+  if (quantity) parsed.set(text, quantity);
   return quantity;
 }
 

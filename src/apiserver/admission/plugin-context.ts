@@ -74,7 +74,7 @@ export function createPluginContext(options: PluginContextOptions): PluginContex
       for (const attributes of anyOf) if ((await authorizer.authorize(user, attributes)).allowed) return true;
       return false;
     },
-    rulesHeld: (user, namespace) => roles.holdingsOf(user, namespace).rules.map(({ rule }) => rule),
+    rulesHeld: (user, namespace) => roles.effectiveRulesOf(user, namespace).rules.map(({ rule }) => rule),
     rulesOfRole: (ref) => roles.rulesOf(ref),
     uuid: () => world.random.uuid(),
     defaultTolerationSeconds: options.defaultTolerationSeconds,

@@ -1,10 +1,11 @@
 /** The audit log: the policy decides, backends write. `links.ts` joins it to the chain. */
-import { TokenBuckets, type World } from "#lib/base/index.ts";
+import { type World } from "#lib/base/index.ts";
 import type { Gauges } from "../metrics.ts";
 import type { RequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 import type { AuditEvent } from "./event.ts";
 import { compilePolicy, type FindTreatment, type Level, type Policy, type Treatment } from "./policy.ts";
+import { TokenBuckets } from "../token-buckets.ts";
 
 export interface AuditBackend {
   /** As in `apiserver_audit_error_total`. */
@@ -31,7 +32,7 @@ const refusalKeysMax = 4_096;
 
 export class AuditLog {
   readonly #options: AuditLogOptions;
-  readonly #refusals = new TokenBuckets(refusalRate, refusalKeysMax);
+  readonly #refusals = new TokenBuckets({ name: "audit-refusal-rates", rate: refusalRate, keysMax: refusalKeysMax });
   readonly #levels: Record<Level, number> = { None: 0, Metadata: 0, Request: 0, RequestResponse: 0 };
   #find: FindTreatment;
   #logsRefusals: boolean;

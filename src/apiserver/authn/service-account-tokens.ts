@@ -1,6 +1,7 @@
 /** ServiceAccount tokens: JWTs that are bound to a ServiceAccount and often to a pod. */
 import type { KubeObject } from "#api/index.ts";
 import type { DeepReadonly, World } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { TokenSignature } from "./token-signature.ts";
 import { unverifiedClaims } from "./jwt/unverified-claims.ts";
@@ -53,12 +54,15 @@ interface Payload {
   };
 }
 
-/** How many tokens with a valid signature are remembered: clients send the same token with each request. */
-const verifiedMax = 4096;
-
 export class ServiceAccountTokens implements TokenAuthenticator {
   readonly #options: ServiceAccountTokensOptions;
-  readonly #verified = new Map<string, Payload>();
+  /** Tokens with a valid signature. Clients send the same token with each request. */
+  readonly #verified = new Cache<string, Payload>({
+    name: "service-account-tokens",
+    bytesMax: 16 * 1024 * 1024,
+    ageMs: 10 * 60_000,
+    bytesOf: (_, token) => token.length,
+  });
   #verifiedBy: TokenSignature["publicJwks"] | undefined;
 
   constructor(options: ServiceAccountTokensOptions) {
@@ -159,7 +163,6 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     if (head?.alg !== signature.algorithm || payload?.iss !== issuer || !isPayload(payload)) return undefined;
     const bytes = decodeBase64Url(signed);
     if (bytes === undefined || !signature.verify(utf8(`${header}.${body}`), bytes)) return undefined;
-    if (this.#verified.size >= verifiedMax) this.#verified.delete(this.#verified.keys().next().value!);
     this.#verified.set(token, payload);
     return payload;
   }

@@ -2,20 +2,20 @@
 import { decodeParsed } from "#api/index.ts";
 import type { TokenReview } from "#api/types/authentication.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
+import { LoadingCache } from "#lib/cache/index.ts";
 import type { TokenWebhook } from "../access-settings.ts";
-import { AnswerCache } from "../outbound/answer-cache.ts";
 import type { SendReview } from "../outbound/review-server.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups } from "./token-authenticator.ts";
 
 const timeoutMs = 10_000;
-const rememberedMax = { count: 4096, bytes: 16 * 1024 * 1024 };
+const cacheOptions = { name: "webhook-tokens", bytesMax: 16 * 1024 * 1024 };
 
 /** `audiences` are those of this API server: of tokens for which the webhook names none. */
 export function webhookTokens(
   { server, version, cacheMs }: TokenWebhook,
   of: { readonly send: SendReview; readonly clock: Clock; readonly audiences: readonly string[] },
 ): TokenAuthenticator {
-  const answers = new AnswerCache<Authenticated | TokenError>(of.clock, rememberedMax);
+  const answers = new LoadingCache<Authenticated | TokenError>(of.clock, cacheOptions);
   const type = { apiVersion: `authentication.k8s.io/${version}`, kind: "TokenReview" };
   const review = async (token: string, audiences: readonly string[]): Promise<Authenticated | TokenError> => {
     const answer = await of
@@ -28,7 +28,7 @@ export function webhookTokens(
   return {
     async authenticate(token, audiences) {
       const question = JSON.stringify([token, audiences]);
-      const result = await answers.ask(
+      const result = await answers.get(
         question,
         () => review(token, audiences),
         () => cacheMs,

@@ -14,12 +14,15 @@ export function createRbacAuthorizer(index: RbacIndex): AuthorizerMode {
 
 function decide(index: RbacIndex, user: UserInfo, attributes: Attributes): Decision {
   const isPath = attributes.type === "path";
-  const holdings = index.holdingsOf(user, isPath ? "" : attributes.namespace);
+  const effectiveRules = index.effectiveRulesOf(user, isPath ? "" : attributes.namespace);
   const held = isPath
-    ? holdings.onPath(attributes)[0]
-    : holdings.onResource(attributes).find(({ rule }) => allowsName(rule, attributes.name));
+    ? effectiveRules.onPath(attributes)[0]
+    : effectiveRules.onResource(attributes).find(({ rule }) => allowsName(rule, attributes.name));
   if (held !== undefined) return new AllowedBy(held.grant);
-  return { allowed: false, reason: holdings.problems.length === 0 ? "" : `RBAC: ${aggregate(holdings.problems)}` };
+  return {
+    allowed: false,
+    reason: effectiveRules.problems.length === 0 ? "" : `RBAC: ${aggregate(effectiveRules.problems)}`,
+  };
 }
 
 /** Computes its reason only when a review reads it. */
@@ -40,7 +43,7 @@ const aggregate = (problems: readonly string[]): string =>
   problems.length === 1 ? problems[0]! : `[${problems.join(", ")}]`;
 
 function rulesFor(index: RbacIndex, user: UserInfo, namespace: string): GrantedRules {
-  const { rules, problems } = index.holdingsOf(user, namespace);
+  const { rules, problems } = index.effectiveRulesOf(user, namespace);
   return {
     resourceRules: rules.flatMap(resourceRule),
     nonResourceRules: rules.flatMap(({ rule: { verbs, nonResourceURLs = [] } }) =>

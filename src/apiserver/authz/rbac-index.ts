@@ -3,6 +3,7 @@
  * groups, not on the number of bindings in the cluster.
  */
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { PathAttributes, ResourceAttributes } from "./attributes.ts";
 import { matchesPath, matchesResource } from "./rule-match.ts";
@@ -25,15 +26,22 @@ export interface Grant {
   readonly subject: Subject;
 }
 
+/** The rules that match a request, for all users together. */
+type Matches = Cache<string, readonly HeldRule[]>;
+
 /** The rules of a user in a namespace, cluster-wide ones first. `problems` names missing roles. */
-export class Holdings {
+export class EffectiveRules {
   readonly rules: readonly HeldRule[];
   readonly problems: readonly string[];
-  readonly #matching = new Map<string, readonly HeldRule[]>();
+  /** The prefix of this object's keys in `#matches`. */
+  readonly #id: string;
+  readonly #matches: Matches;
 
-  constructor(rules: readonly HeldRule[], problems: readonly string[]) {
+  constructor(rules: readonly HeldRule[], problems: readonly string[], id: string, matches: Matches) {
     this.rules = rules;
     this.problems = problems;
+    this.#id = id;
+    this.#matches = matches;
   }
 
   /** The rules that allow this, without a look at resourceNames. Cached, since clients repeat the same few requests. */
@@ -46,21 +54,13 @@ export class Holdings {
     return this.#remember(`${verb} ${path}`, ({ rule }) => matchesPath(rule, verb, path));
   }
 
-  #remember(key: string, matches: (held: HeldRule) => boolean): readonly HeldRule[] {
-    const known = this.#matching.get(key);
-    if (known !== undefined) return known;
-    const found = this.rules.filter(matches);
-    // Clients choose verbs and paths, so the cache needs a bound.
-    if (this.#matching.size >= matchingMax) this.#matching.clear();
-    this.#matching.set(key, found);
-    return found;
+  #remember(request: string, isMatch: (held: HeldRule) => boolean): readonly HeldRule[] {
+    return this.#matches.getOrCreate(this.#id + request, () => this.rules.filter(isMatch));
   }
 }
 
-const matchingMax = 1_000;
-/** Cached holdings, each for a user in a namespace. Any change of a role or binding clears them. */
-const holdingsMax = 10_000;
-const namespacesMax = 1_000;
+const heldRuleBytes = 40;
+const ageMs = 5 * 60_000;
 
 export class RbacIndex {
   /** By `<namespace>/<name>`; ClusterRoles have no namespace. */
@@ -68,9 +68,25 @@ export class RbacIndex {
   readonly #bindings = new Map<string, readonly Grant[]>();
   /** Subject → namespace of the binding → grants. */
   readonly #bySubject = new Map<string, Map<string, Set<Grant>>>();
-  readonly #holdings = new Map<string, Holdings>();
-  /** The same by the UserInfo object, which stays the same for a connection. Spares building a key. */
-  #ofUser = new WeakMap<UserInfo, Map<string, Holdings>>();
+  /**
+   * By namespace, user and groups. Any change of a role or binding clears both caches. Clients without credentials choose
+   * parts of the keys of both.
+   */
+  readonly #effectiveRules = new Cache<string, EffectiveRules>({
+    name: "rbac-rules",
+    bytesMax: 16 * 1024 * 1024,
+    ageMs,
+    bytesOf: ({ rules, problems }) => 200 + heldRuleBytes * rules.length + 150 * problems.length,
+  });
+  readonly #matches: Matches = new Cache({
+    name: "rbac-matches",
+    bytesMax: 4 * 1024 * 1024,
+    ageMs,
+    bytesOf: (rules) => 50 + heldRuleBytes * rules.length,
+  });
+  /** The last result for a UserInfo object, which stays the same for a connection. It spares building a key. */
+  #lastOfUser = new WeakMap<UserInfo, { readonly namespace: string; readonly effectiveRules: EffectiveRules }>();
+  #lastId = 0;
 
   setRole({ metadata, rules = [] }: Role | ClusterRole): void {
     this.#roles.set(`${metadata.namespace ?? ""}/${metadata.name}`, rules);
@@ -120,32 +136,22 @@ export class RbacIndex {
   }
 
   /** Cluster-wide rules and, unless `namespace` is empty, those of the namespace. */
-  holdingsOf(user: UserInfo, namespace: string): Holdings {
-    let ofUser = this.#ofUser.get(user);
-    const quick = ofUser?.get(namespace);
-    if (quick !== undefined) return quick;
-    if (ofUser === undefined || ofUser.size >= namespacesMax) this.#ofUser.set(user, (ofUser = new Map()));
-    const holdings = this.#holdingsByName(user, namespace);
-    ofUser.set(namespace, holdings);
-    return holdings;
-  }
-
-  #holdingsByName(user: UserInfo, namespace: string): Holdings {
+  effectiveRulesOf(user: UserInfo, namespace: string): EffectiveRules {
+    const last = this.#lastOfUser.get(user);
+    if (last?.namespace === namespace) return last.effectiveRules;
     const key = `${namespace}\n${user.username}\n${user.groups.join("\n")}`;
-    const known = this.#holdings.get(key);
-    if (known !== undefined) return known;
-    const holdings = this.#collect(user, namespace);
-    if (this.#holdings.size >= holdingsMax) this.#holdings.clear();
-    this.#holdings.set(key, holdings);
-    return holdings;
+    const effectiveRules = this.#effectiveRules.getOrCreate(key, () => this.#collect(user, namespace));
+    this.#lastOfUser.set(user, { namespace, effectiveRules });
+    return effectiveRules;
   }
 
   #forget(): void {
-    this.#holdings.clear();
-    this.#ofUser = new WeakMap();
+    this.#effectiveRules.clear();
+    this.#matches.clear();
+    this.#lastOfUser = new WeakMap();
   }
 
-  #collect({ username, groups }: UserInfo, namespace: string): Holdings {
+  #collect({ username, groups }: UserInfo, namespace: string): EffectiveRules {
     const subjects = [userKey(username), ...new Set(groups.map(groupKey))];
     const rules: HeldRule[] = [];
     const problems = new Set<string>();
@@ -157,7 +163,7 @@ export class RbacIndex {
         else for (const rule of found) rules.push({ rule, grant });
       }
     }
-    return new Holdings(rules, [...problems]);
+    return new EffectiveRules(rules, [...problems], `${++this.#lastId} `, this.#matches);
   }
 
   #grantsOf(subject: string, namespace: string): Set<Grant> {

@@ -4,14 +4,14 @@ import { fromJson } from "#api/cel/index.ts";
 import { atOnce, compileMatchConditions, conditionsMatch, ExpressionError } from "#api/policies/index.ts";
 import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/authorization.v1.ts";
 import type { World } from "#lib/base/index.ts";
+import { LoadingCache } from "#lib/cache/index.ts";
 import type { AccessWebhook } from "../access-settings.ts";
-import { AnswerCache } from "../outbound/answer-cache.ts";
 import type { SendReview } from "../outbound/review-server.ts";
 import { conditionEnvironment, type ReviewSpec, reviewSpec, reviewType } from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, Decision } from "./authorizer.ts";
 
-const rememberedMax = { count: 8192, bytes: 16 * 1024 * 1024 };
+const cacheOptions = { name: "webhook-decisions", bytesMax: 16 * 1024 * 1024 };
 /** Clients choose the texts of their requests. Answers to longer ones are not remembered, as upstream. */
 const attributeLengthMax = 10_000;
 
@@ -24,7 +24,7 @@ export function createWebhookAuthorizer(
   const { name, server, timeoutMs, version, deniesOnFailure } = webhook;
   const named = webhook.matchConditions.map(({ expression }) => ({ name: "", expression }));
   const conditions = compileMatchConditions(named, conditionEnvironment);
-  const answers = new AnswerCache<SubjectAccessReviewStatus>(world.clock, rememberedMax);
+  const answers = new LoadingCache<SubjectAccessReviewStatus>(world.clock, cacheOptions);
   let isFailing = false;
   const failed = (error: unknown): Decision => {
     const why = `authorizer ${name}: ${(error as Error).message}`;
@@ -50,7 +50,7 @@ export function createWebhookAuthorizer(
       }
       const isShort = lengthOf(attributes) < attributeLengthMax;
       const ttl = ({ allowed }: SubjectAccessReviewStatus) => (allowed ? webhook.authorizedMs : webhook.unauthorizedMs);
-      const status = answers.ask(
+      const status = answers.get(
         JSON.stringify(spec),
         () => ask(spec),
         (answer) => (isShort ? ttl(answer) : 0),

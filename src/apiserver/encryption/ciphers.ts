@@ -6,6 +6,7 @@
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync, randomBytes } from "node:crypto";
 import nacl from "tweetnacl";
+import { Cache } from "#lib/cache/index.ts";
 
 export interface Cipher {
   seal(plain: Uint8Array, head: Uint8Array, context: string): Uint8Array;
@@ -81,26 +82,25 @@ export function secretbox(key: Uint8Array): Cipher {
 const infoBytes = 32;
 /** Values that one derived key encrypts. With random nonces, 2^32 would be safe. */
 const valuesPerInfo = 2 ** 24;
-/** Keys derived for reading. Each start of a server makes one that is used for writing. */
-const derivedMax = 4_096;
 
 /**
  * AES-GCM for any number of values: the seed never encrypts. Each value names, by 32 random bytes before its nonce, the
  * key that HKDF derives from the seed. Upstream derives a key for each value, and reads values that share one.
  */
 export function seededGcm(seed: Uint8Array): Cipher {
-  const derived = new Map<string, Cipher>();
+  // Each start of a server derives one key for writing, so few keys serve all values that are read.
+  const derived = new Cache<string, Cipher>({
+    name: "derived-keys",
+    bytesMax: 2 * 1024 * 1024,
+    ageMs: 10 * 60_000,
+    bytesOf: () => 300,
+  });
   let info = randomBytes(infoBytes);
   let own = aesGcm(expand(seed, info));
   let written = 0;
   const cipherOf = (name: Uint8Array): Cipher => {
     const text = Buffer.from(name.buffer, name.byteOffset, name.length).toString("latin1");
-    let cipher = derived.get(text);
-    if (cipher === undefined) {
-      if (derived.size >= derivedMax) derived.clear();
-      derived.set(text, (cipher = aesGcm(expand(seed, name))));
-    }
-    return cipher;
+    return derived.getOrCreate(text, () => aesGcm(expand(seed, name)));
   };
   return {
     seal(plain, head, context) {

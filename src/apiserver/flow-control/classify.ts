@@ -1,5 +1,6 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
 import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
 
 export interface FlowRequest {
@@ -23,12 +24,15 @@ interface SubjectRules {
   readonly nonResourceRules: readonly NonResourcePolicyRule[];
 }
 
-const candidatesMax = 4_096;
-
 export class Classifier {
   readonly #schemas: readonly FlowSchema[];
   /** The schemas whose subjects match a user, by name and groups. Few of all schemas do. */
-  readonly #candidates = new Map<string, readonly SubjectRules[]>();
+  readonly #candidates = new Cache<string, readonly SubjectRules[]>({
+    name: "flow-schemas-by-user",
+    bytesMax: 4 * 1024 * 1024,
+    ageMs: 10 * 60_000,
+    bytesOf: (candidates) => 150 * candidates.length,
+  });
   readonly #ofUser = new WeakMap<UserInfo, readonly SubjectRules[]>();
 
   constructor(schemas: Iterable<FlowSchema>) {
@@ -64,7 +68,6 @@ export class Classifier {
       const nonResourceRules = matching.flatMap((rule) => rule.nonResourceRules ?? []);
       return matching.length === 0 ? [] : [{ schema, resourceRules, nonResourceRules }];
     });
-    if (this.#candidates.size >= candidatesMax) this.#candidates.clear();
     this.#candidates.set(key, found);
     return found;
   }

@@ -1,15 +1,23 @@
-/** The start of a process runs much code that never runs again (decision 0077). */
+/** Gives back memory that a process no longer needs. No timer of this file keeps the process alive. */
 import { unmapUnusedCode } from "#lib/linux/io.ts";
+import { expireCaches, expiryIntervalMs } from "#lib/cache/index.ts";
 
 const windowMs = 10_000;
 /** The share of one core below which a process counts as idle. */
 const idleShare = 0.05;
 
-/**
- * Drops all compiled code once, when the process is idle for the first time: 25 MB of a server. Code that is still needed
- * is compiled again, which would slow down a busy process.
- */
+/** Each process of the agent calls this function once. */
 export function releaseMemoryWhenIdle(): void {
+  setInterval(expireCaches, expiryIntervalMs).unref();
+  dropCompiledCodeOnce();
+}
+
+/**
+ * The start of a process runs much code that never runs again: 25 MB of a server (decision 0077). All compiled code is
+ * dropped when the process is idle for the first time. Code that is still needed is compiled again, which would slow down
+ * a busy process.
+ */
+function dropCompiledCodeOnce(): void {
   let usedMs = 0;
   const timer = setInterval(() => {
     const { user, system } = process.cpuUsage();

@@ -1,6 +1,5 @@
 export { ApplyLoop } from "./apply-loop.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
-export { BoundedCache } from "./bounded-cache.ts";
 export { type ByteReader, type ByteStream, createByteReader } from "./byte-stream.ts";
 export { concatBytes } from "./bytes.ts";
 export { Connections } from "./connections.ts";
@@ -13,8 +12,6 @@ export { cloneJson, equalJson, getKey, isJsonObject, jsonLength, type JsonObject
 export type { KeepRunning, Running } from "./keep-running.ts";
 export { largestClient, networkOfClient } from "./largest-client.ts";
 export { KeyedLock } from "./keyed-lock.ts";
-export { LruMap } from "./lru-map.ts";
-export { Memo } from "./memo.ts";
 export { mulberry32 } from "./fake-world.ts";
 export { followClockSteps, isFromFuture } from "./clock-steps.ts";
 export { Heap } from "./heap.ts";
@@ -29,6 +26,6 @@ export { firstIndexes, repeatsIn } from "./repeats.ts";
 export { Semaphore } from "./semaphore.ts";
 export { sleep, within } from "./sleep.ts";
 export { Table } from "./table.ts";
-export { TokenBucket, TokenBuckets, type Rate } from "./token-bucket.ts";
+export { TokenBucket, type Rate } from "./token-bucket.ts";
 export { tlsCiphers } from "./tls-ciphers.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";

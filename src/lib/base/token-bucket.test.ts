@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { TokenBucket, TokenBuckets } from "./token-bucket.ts";
+import { TokenBucket } from "./token-bucket.ts";
 
 test("allows a burst, then the rate", () => {
   const bucket = new TokenBucket({ perSecond: 2, burst: 3 }, 0);
@@ -8,11 +8,4 @@ test("allows a burst, then the rate", () => {
   expect([499, 500, 501, 1_000].map((at) => bucket.take(at))).toEqual([false, true, false, true]);
   expect(bucket.waitMs(60_000)).toBe(0);
   expect([1, 2, 3, 4].map(() => bucket.take(60_000))).toEqual([true, true, true, false]);
-});
-
-test("each key has a bucket, and the least recently used one is dropped", () => {
-  const buckets = new TokenBuckets({ perSecond: 1, burst: 1 }, 2);
-  expect(["a", "a", "b", "b"].map((key) => buckets.take(key, 0))).toEqual([true, false, true, false]);
-  buckets.take("c", 0);
-  expect(["b", "a"].map((key) => buckets.take(key, 0))).toEqual([false, true]);
 });

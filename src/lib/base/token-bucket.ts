@@ -1,5 +1,3 @@
-import { LruMap } from "./lru-map.ts";
-
 export interface Rate {
   readonly perSecond: number;
   /** How many are allowed at once after a pause. */
@@ -36,20 +34,5 @@ export class TokenBucket {
     const { perSecond, burst } = this.#rate;
     this.#tokens = Math.min(burst, this.#tokens + (Math.max(0, nowMs - this.#atMs) * perSecond) / 1000);
     this.#atMs = nowMs;
-  }
-}
-
-/** One bucket for each key. The least recently used ones are dropped, and begin anew with a full burst. */
-export class TokenBuckets {
-  readonly #rate: Rate;
-  readonly #buckets: LruMap<string, TokenBucket>;
-
-  constructor(rate: Rate, keysMax: number) {
-    this.#rate = rate;
-    this.#buckets = new LruMap(keysMax);
-  }
-
-  take(key: string, nowMs: number): boolean {
-    return this.#buckets.getOrCreate(key, () => new TokenBucket(this.#rate, nowMs)).take(nowMs);
   }
 }

@@ -1,4 +1,5 @@
 /** Cached answers of other servers, for their lifetime, at most half a minute. Bounded by count and bytes. Pure. */
+import { Cache } from "#lib/cache/index.ts";
 import { locateRecords, recordTypes, responseCodeOf, responseCodes, isTruncated, u32 } from "./wire.ts";
 
 interface Entry {
@@ -9,14 +10,16 @@ interface Entry {
 }
 
 const ttlSecondsMax = 30;
-const entriesMax = 10_000;
-const bytesMax = 8 << 20;
 const messageBytesMax = 4096;
 
 export class AnswerCache {
-  /** Least recently used first. */
-  readonly #entries = new Map<string, Entry>();
-  #bytes = 0;
+  readonly #entries = new Cache<string, Entry>({
+    name: "dns-forwarded-answers",
+    bytesMax: 8 * 1024 * 1024,
+    entriesMax: 10_000,
+    ageMs: ttlSecondsMax * 1000,
+    bytesOf: ({ message }) => 200 + message.length,
+  });
 
   get size(): number {
     return this.#entries.size;
@@ -26,9 +29,7 @@ export class AnswerCache {
   get(key: string, nowMs: number): Uint8Array | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
-    this.#drop(key, entry);
-    if (entry.expiresMs <= nowMs) return undefined;
-    this.#keep(key, entry);
+    if (entry.expiresMs <= nowMs) return void this.#entries.delete(key);
     const message = entry.message.slice();
     const view = new DataView(message.buffer);
     const ageSeconds = Math.floor((nowMs - entry.storedMs) / 1000);
@@ -43,24 +44,13 @@ export class AnswerCache {
     if (message.length > messageBytesMax || isTruncated(message)) return;
     const lifetime = lifetimeOf(message);
     if (lifetime === undefined || lifetime.ttlSeconds === 0) return;
-    const previous = this.#entries.get(key);
-    if (previous !== undefined) this.#drop(key, previous);
     const { ttlOffsets, ttlSeconds } = lifetime;
-    this.#keep(key, { message: message.slice(), ttlOffsets, storedMs: nowMs, expiresMs: nowMs + ttlSeconds * 1000 });
-    for (const [oldest, entry] of this.#entries) {
-      if (this.#entries.size <= entriesMax && this.#bytes <= bytesMax) break;
-      this.#drop(oldest, entry);
-    }
-  }
-
-  #keep(key: string, entry: Entry): void {
-    this.#entries.set(key, entry);
-    this.#bytes += entry.message.length;
-  }
-
-  #drop(key: string, entry: Entry): void {
-    this.#entries.delete(key);
-    this.#bytes -= entry.message.length;
+    this.#entries.set(key, {
+      message: message.slice(),
+      ttlOffsets,
+      storedMs: nowMs,
+      expiresMs: nowMs + ttlSeconds * 1000,
+    });
   }
 }
 

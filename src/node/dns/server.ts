@@ -3,6 +3,7 @@
  * listeners pass messages and a function to reply.
  */
 import { cidrHas, type World } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import { resolveName, reversedAddress } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
 import {
@@ -242,16 +243,20 @@ function fitted(answer: Uint8Array, query: Query, message: Uint8Array, transport
   return answer.length > bytesMax(query, transport) ? truncated(answer, query.questionEnd) : answer;
 }
 
-const repeatsMax = 8192;
 const repeatBytesMax = 512;
 const latin1 = new TextDecoder("latin1");
 
 /**
  * Encoded answers about the cluster, by the bytes of the question without its id: pods repeat the same few questions.
- * The whole cache is cleared at every change of the zone, and when it is full.
+ * The whole cache is cleared at every change of the zone.
  */
 class Repeats {
-  readonly #answers = new Map<string, Uint8Array>();
+  readonly #answers = new Cache<string, Uint8Array>({
+    name: "dns-cluster-answers",
+    bytesMax: 4 * 1024 * 1024,
+    ageMs: 5 * 60_000,
+    bytesOf: (answer) => 100 + answer.length,
+  });
   #serial = -1;
 
   /** Undefined for long questions, which are not cached. */
@@ -270,7 +275,6 @@ class Repeats {
 
   set(key: string, answer: Uint8Array): void {
     if (answer.length > repeatBytesMax) return;
-    if (this.#answers.size >= repeatsMax) this.#answers.clear();
     this.#answers.set(key, answer.slice());
   }
 }

@@ -1,15 +1,22 @@
 /** The functions `matches`, `find` and `findAll`. */
-import { Memo } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import { EvaluationError } from "../errors.ts";
 import { define, method, type Overload } from "../functions.ts";
 import { PatternError, Regex } from "../regex.ts";
 import type { Budget } from "../values.ts";
 
 /**
- * Most patterns are literals in policies and are used often. The limit is a number of instructions and keeps the cache
- * below about 60 MB. The table of a pattern can be as large as 400 instructions.
+ * Most patterns are literals in policies and are used often. An instruction takes up to 600 bytes, and the table of a
+ * pattern can be as large as 400 instructions.
  */
-const compiled = new Memo<string, Regex>(100_000, compile, ({ size }) => size + 400);
+const regexesByPattern = new Cache<string, Regex>({
+  name: "cel-regexes",
+  bytesMax: 60 * 1024 * 1024,
+  ageMs: 10 * 60_000,
+  bytesOf: ({ size }) => 600 * (size + 400),
+});
+
+const regexOf = (pattern: string): Regex => regexesByPattern.getOrCreate(pattern, compile);
 
 function compile(pattern: string): Regex {
   try {
@@ -19,11 +26,11 @@ function compile(pattern: string): Regex {
   }
 }
 
-const matches = (text: string, pattern: string, budget: Budget): boolean => compiled.get(pattern).test(text, budget);
+const matches = (text: string, pattern: string, budget: Budget): boolean => regexOf(pattern).test(text, budget);
 
 /** Finds matches that do not overlap. Ignores an empty match directly after another match, as Go does. */
 function findAll(text: string, pattern: string, limit: bigint, budget: Budget): readonly string[] {
-  const regex = compiled.get(pattern);
+  const regex = regexOf(pattern);
   const found: string[] = [];
   let from = 0;
   let previousEnd = -1;
@@ -42,7 +49,7 @@ export const regexes: readonly Overload[] = [
   define("matches(string, string): bool", matches),
   method("string.matches(string): bool", matches),
   method("string.find(string): string", (text: string, pattern: string, budget: Budget) => {
-    const match = compiled.get(pattern).find(text, 0, budget);
+    const match = regexOf(pattern).find(text, 0, budget);
     return match ? text.slice(match.start, match.end) : "";
   }),
   method("string.findAll(string): list(string)", (text: string, pattern: string, budget: Budget) =>

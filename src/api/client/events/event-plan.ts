@@ -3,6 +3,8 @@
  * The thresholds are those of upstream's correlator: more than ten similar events in ten minutes are combined, and one
  * object may have 25 events at once and then one every five minutes. Pure, with a bounded memory.
  */
+import { Cache } from "#lib/cache/index.ts";
+
 export interface EventFacts {
   /** The component and the object that the event is about. Each pair has its own budget. */
   readonly subject: string;
@@ -28,6 +30,9 @@ export const similarWindowMs = 10 * 60_000;
 export const burstMax = 25;
 export const refillMs = 5 * 60_000;
 export const memoryMax = 4096;
+const memoryBytesMax = 4 * 1024 * 1024;
+/** By default, the API server deletes an Event this long after its last change. */
+const eventTtlMs = 60 * 60_000;
 
 interface Written {
   readonly eventName: string;
@@ -36,9 +41,28 @@ interface Written {
 }
 
 export class EventMemory {
-  readonly #budgets = new Map<string, { tokens: number; atMs: number }>();
-  readonly #similar = new Map<string, { messages: Set<string>; atMs: number }>();
-  readonly #written = new Map<string, Written>();
+  /** At its age a budget is full again, and so equal to a new one. */
+  readonly #budgets = new Cache<string, { tokens: number; atMs: number }>({
+    name: "event-budgets",
+    bytesMax: memoryBytesMax,
+    entriesMax: memoryMax,
+    ageMs: burstMax * refillMs,
+    bytesOf: () => 50,
+  });
+  readonly #similar = new Cache<string, { messages: Set<string>; atMs: number }>({
+    name: "similar-events",
+    bytesMax: memoryBytesMax,
+    entriesMax: memoryMax,
+    ageMs: similarWindowMs,
+    bytesOf: ({ messages }) => [...messages].reduce((bytes, message) => bytes + message.length, 200),
+  });
+  readonly #written = new Cache<string, Written>({
+    name: "written-events",
+    bytesMax: memoryBytesMax,
+    entriesMax: memoryMax,
+    ageMs: eventTtlMs,
+    bytesOf: () => 150,
+  });
 
   decide(event: EventFacts, nowMs: number): EventDecision {
     if (!this.#spend(event.subject, nowMs)) return { type: "drop" };
@@ -53,7 +77,7 @@ export class EventMemory {
 
   /** After a write: the next event of this identity raises the count of that Event. */
   remember(identity: string, written: Written): void {
-    remember(this.#written, identity, written);
+    this.#written.set(identity, written);
   }
 
   /** The Event does not exist on the server any more. */
@@ -65,7 +89,7 @@ export class EventMemory {
     const budget = this.#budgets.get(subject) ?? { tokens: burstMax, atMs: nowMs };
     const tokens = Math.min(burstMax, budget.tokens + (nowMs - budget.atMs) / refillMs);
     const allowed = tokens >= 1;
-    remember(this.#budgets, subject, { tokens: allowed ? tokens - 1 : tokens, atMs: nowMs });
+    this.#budgets.set(subject, { tokens: allowed ? tokens - 1 : tokens, atMs: nowMs });
     return allowed;
   }
 
@@ -73,14 +97,7 @@ export class EventMemory {
     const known = this.#similar.get(group);
     const recent = known && nowMs - known.atMs <= similarWindowMs ? known.messages : new Set<string>();
     if (recent.size < similarEventsMax) recent.add(message);
-    remember(this.#similar, group, { messages: recent, atMs: nowMs });
+    this.#similar.set(group, { messages: recent, atMs: nowMs });
     return recent.size >= similarEventsMax && !recent.has(message);
   }
-}
-
-/** Removes the least recently used entry when the memory is full. */
-function remember<V>(map: Map<string, V>, key: string, value: V): void {
-  map.delete(key);
-  map.set(key, value);
-  if (map.size > memoryMax) map.delete(map.keys().next().value!);
 }

@@ -6,8 +6,8 @@ import { invalidValue, notSupported, tooManyRequests } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { Event as NewEvent } from "#api/types/events.v1.ts";
-import { TokenBuckets } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
+import { TokenBuckets } from "../../token-buckets.ts";
 
 /** By type: what has a rate of its own. */
 const keys = {
@@ -70,7 +70,8 @@ export function eventRateLimit({ clock }: PluginContext): AdmissionPlugin {
     configure({ document }) {
       limits = configuration.read(document).limits.map((limit) => {
         const { qps: perSecond, burst, cacheSize } = limit;
-        return { ...limit, buckets: new TokenBuckets({ perSecond, burst }, cacheSize || cacheSizeDefault) };
+        const keysMax = cacheSize || cacheSizeDefault;
+        return { ...limit, buckets: new TokenBuckets({ name: "event-rates", rate: { perSecond, burst }, keysMax }) };
       });
     },
     // Upstream leaves out the Events of events.k8s.io, which are the same objects.

@@ -5,7 +5,7 @@
 import { forbidden } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { AnswerCache } from "../../outbound/answer-cache.ts";
+import { LoadingCache } from "#lib/cache/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
 import { bringsImages, imagesOf } from "../pod-images.ts";
@@ -23,7 +23,7 @@ interface ImagePolicy {
 
 const defaults = { allowTTL: 300, denyTTL: 30, retryBackoff: 500 };
 const timeoutMs = 30_000;
-const remembered = { count: 1024, bytes: 8 * 1024 * 1024 };
+const cacheOptions = { name: "image-reviews", bytesMax: 8 * 1024 * 1024 };
 const type = { apiVersion: "imagepolicy.k8s.io/v1alpha1", kind: "ImageReview" };
 /** Users pass these annotations of pods to the server, such as the reason for an exception. */
 const annotationPart = ".image-policy.k8s.io/";
@@ -102,7 +102,7 @@ async function reviewer(
   { reviewServer }: PluginConfiguration,
 ): Promise<Review> {
   const server = await reviewServer(kubeConfigFile);
-  const answers = new AnswerCache<ReviewStatus>(clock, remembered);
+  const answers = new LoadingCache<ReviewStatus>(clock, cacheOptions);
   const ttlMs = ({ allowed }: ReviewStatus): number => {
     const seconds = allowed ? allowTTL || defaults.allowTTL : denyTTL || defaults.denyTTL;
     return Math.max(0, seconds) * 1000;
@@ -110,7 +110,7 @@ async function reviewer(
   const firstPauseMs = retryBackoff || defaults.retryBackoff;
   const ask = async (spec: object): Promise<ReviewStatus> =>
     statusOf(await sendReview(server, { ...type, metadata: {}, spec, status: {} }, { timeoutMs, firstPauseMs }));
-  return (spec) => answers.ask(JSON.stringify(spec), () => ask(spec), ttlMs);
+  return (spec) => answers.get(JSON.stringify(spec), () => ask(spec), ttlMs);
 }
 
 function specOf({ object, namespace }: AdmissionRequest): object {

@@ -1,7 +1,7 @@
 /** Authenticates JWTs of the configured issuers, such as the id tokens of OpenID Connect. */
 import type { World } from "#lib/base/index.ts";
+import { LoadingCache } from "#lib/cache/index.ts";
 import type { Transport } from "../../outbound/http-transport.ts";
-import { AnswerCache } from "../../outbound/answer-cache.ts";
 import type { UserInfo } from "../../types.ts";
 import { type Authenticated, type TokenAuthenticator, TokenError, foreignGroups } from "../token-authenticator.ts";
 import { checkClaims, isGoogle, type ReadUser, userReader } from "./claims.ts";
@@ -29,19 +29,19 @@ interface Verified {
 
 /** As upstream. */
 const rememberMs = 10_000;
-const rememberedMax = { count: 4096, bytes: 16 * 1024 * 1024 };
+const cacheOptions = { name: "jwt-tokens", bytesMax: 16 * 1024 * 1024 };
 
 export class JwtAuthenticator implements TokenAuthenticator {
   readonly #world: World;
   readonly #settings: JwtSettings;
   readonly #issuers: readonly Issuer[];
-  readonly #verified: AnswerCache<Verified>;
+  readonly #verified: LoadingCache<Verified>;
 
   /** Issuers that `before` has, too, keep their keys. `before` must not be used any more. */
   constructor(world: World, transport: Transport, settings: JwtSettings, before?: JwtAuthenticator) {
     this.#world = world;
     this.#settings = settings;
-    this.#verified = new AnswerCache(world.clock, rememberedMax);
+    this.#verified = new LoadingCache(world.clock, cacheOptions);
     const earlier = before === undefined ? [] : before.#issuers;
     const known = new Map(earlier.map(({ of, keys }) => [connectionOf(of), keys]));
     this.#issuers = settings.issuers.map((of) => {
@@ -59,7 +59,7 @@ export class JwtAuthenticator implements TokenAuthenticator {
     if (issuer === undefined) return undefined;
     const accepted = audiences.filter((each) => this.#settings.audiences.includes(each));
     if (accepted.length === 0) throw new TokenError("the token is for other audiences");
-    const { user, expiresMs } = await this.#verified.ask(
+    const { user, expiresMs } = await this.#verified.get(
       token,
       () => this.#verify(issuer, token),
       () => rememberMs,

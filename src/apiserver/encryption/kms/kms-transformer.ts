@@ -8,6 +8,7 @@
  * Times and limits are upstream's.
  */
 import { repeat, type World } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
 import { aesGcm, type Cipher, newKey, seededGcm } from "../ciphers.ts";
 import { bytesOf, startsWith, type Transformer } from "../transformer.ts";
@@ -38,16 +39,22 @@ const seedMsMax = 3 * 60_000;
 const keyIdBytesMax = 1024;
 const sealedSeedBytesMax = 1024;
 const annotationBytesMax = 32 * 1024;
-/** One for each key id and each start of a server. */
-const seedsMax = 10_000;
 
 export class KmsTransformer implements Transformer {
   readonly prefix: Uint8Array;
   readonly #name: string;
   readonly #world: Pick<World, "clock" | "log">;
   readonly #service: KmsService;
-  /** Of the seeds that were decrypted, by their encrypted form. */
-  readonly #ciphers = new Map<string, Cipher>();
+  /**
+   * The ciphers of decrypted seeds, by the encrypted seed. There is one for each key id and each start of a server. The
+   * age is that of upstream: until then, values can be read while the plugin is down.
+   */
+  readonly #ciphers = new Cache<string, Cipher>({
+    name: "kms-seeds",
+    bytesMax: 32 * 1024 * 1024,
+    ageMs: 24 * 60 * 60_000,
+    bytesOf: () => 1_000,
+  });
   readonly #requests = new Map<string, Promise<Cipher>>();
   #seed: WriteSeed | undefined;
   #problem: string | undefined = "it has not answered yet";
@@ -122,7 +129,7 @@ export class KmsTransformer implements Transformer {
     return this.#fetch(name, object).then((cipher) => {
       const plain = cipher.open(object.encryptedData, key);
       // The plugin has given the right seed.
-      this.#remember(name, cipher);
+      this.#ciphers.set(name, cipher);
       return plain;
     });
   }
@@ -156,11 +163,6 @@ export class KmsTransformer implements Transformer {
       this.#requests.set(name, request);
     }
     return request;
-  }
-
-  #remember(name: string, cipher: Cipher): void {
-    if (this.#ciphers.size >= seedsMax) this.#ciphers.clear();
-    this.#ciphers.set(name, cipher);
   }
 
   /** Extends the life of the seed, or replaces it after a change of the key. */
@@ -199,7 +201,7 @@ export class KmsTransformer implements Transformer {
       throw new Error("it does not decrypt what it has encrypted");
     }
     const cipher = seededGcm(source);
-    this.#remember(`${dekSourceTypes.seed} ${sealed.keyId} ${sealed.ciphertext.toBase64()}`, cipher);
+    this.#ciphers.set(`${dekSourceTypes.seed} ${sealed.keyId} ${sealed.ciphertext.toBase64()}`, cipher);
     const isChange = this.#seed?.keyId !== sealed.keyId;
     this.#seed = { ...sealed, cipher, expiresMs };
     if (isChange) this.#onKeyChange();

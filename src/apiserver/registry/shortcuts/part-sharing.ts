@@ -3,20 +3,25 @@
  * equal from the last object of the same owner, so that a thousand such pods need the memory of a few.
  */
 import type { KubeObject } from "#api/index.ts";
-import { BoundedCache } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 
 export class PartSharing {
   /** By uid of the owner: its newest object, whose times are the most likely to be equal. */
-  readonly #latest = new BoundedCache<string, KubeObject>({ count: 2_048, bytes: 4 * 1024 * 1024 });
+  readonly #latest = new Cache<string, { readonly object: KubeObject; readonly bytes: number }>({
+    name: "objects-by-owner",
+    bytesMax: 6 * 1024 * 1024,
+    ageMs: 5 * 60_000,
+    bytesOf: ({ bytes }) => bytes,
+  });
 
   /** Equal to `object`, which it may change and return. The caller must not change the result. */
   share(object: KubeObject, bytes: number): KubeObject {
     const owner = object.metadata.ownerReferences?.[0]?.uid;
     if (owner === undefined) return object;
-    const latest = this.#latest.get(owner);
+    const latest = this.#latest.get(owner)?.object;
     const result =
       latest === undefined ? object : (sharedValue(object as never, latest as never) as never as KubeObject);
-    this.#latest.set(owner, result, bytes);
+    this.#latest.set(owner, { object: result, bytes });
     return result;
   }
 }

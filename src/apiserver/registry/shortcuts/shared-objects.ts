@@ -4,7 +4,8 @@
  * again, with the same outcome.
  */
 import type { KubeObject } from "#api/index.ts";
-import { BoundedCache, shared, type DeepReadonly } from "#lib/base/index.ts";
+import { shared, type DeepReadonly } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import { decodeStored, encodeStored, type Stored } from "../stored.ts";
 import { PartSharing } from "./part-sharing.ts";
 
@@ -15,11 +16,14 @@ interface Decoded {
 }
 
 /** Enough for the time between a pod's creation and its first status when thousands are created each second. */
-const decoded = new BoundedCache<Uint8Array, Decoded>({ count: 16_384, bytes: 32 * 1024 * 1024 });
+const decoded = new Cache<Uint8Array, Decoded>({
+  name: "decoded-objects",
+  bytesMax: 96 * 1024 * 1024,
+  entriesMax: 24_000,
+  ageMs: 10_000,
+  bytesOf: (_, stored) => 2 * stored.length,
+});
 const sharing = new PartSharing();
-
-/** To be called from time to time, so that an idle server holds no objects. */
-export const ageSharedObjects = (): void => decoded.age();
 
 /**
  * As `encodeStored`. The object becomes the one that `decodeShared` returns for these bytes: the caller must not change
@@ -34,7 +38,7 @@ export function encodeShared(object: KubeObject): Uint8Array {
 
 /** `object` is what `value` encodes, without a resourceVersion. */
 export function rememberDecoded(value: Uint8Array, object: KubeObject): void {
-  decoded.set(value, { object, withoutOwners: undefined }, value.length);
+  decoded.set(value, { object, withoutOwners: undefined });
 }
 
 /** As `decodeStored`, but one object for all readers. */
@@ -60,7 +64,7 @@ function decode(stored: Stored): Decoded {
   let known = decoded.get(value);
   if (known === undefined) {
     known = { object: decodeStored(stored), withoutOwners: undefined };
-    decoded.set(value, known, value.length);
+    decoded.set(value, known);
   }
   known.object.metadata.resourceVersion ??= String(stored.revision);
   return known;

@@ -5,7 +5,8 @@
  * shared, in memory and as bytes.
  */
 import { formatTime, type KubeObject } from "#api/index.ts";
-import { BoundedCache, concatBytes, type DeepReadonly, type Random } from "#lib/base/index.ts";
+import { concatBytes, type DeepReadonly, type Random } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { generateName } from "../generate-name.ts";
 import { encodeStored, encodeText } from "../stored.ts";
@@ -74,9 +75,11 @@ export interface Creator {
 export class TemplateCache {
   readonly #random: Random;
   readonly #changes: () => number;
-  readonly #created = new BoundedCache<string, { readonly first: CreatedObject; readonly changes: number }>({
-    count: 512,
-    bytes: 4 * 1024 * 1024,
+  readonly #created = new Cache<string, { readonly first: CreatedObject; readonly changes: number }>({
+    name: "object-templates",
+    bytesMax: 12 * 1024 * 1024,
+    ageMs: 5 * 60_000,
+    bytesOf: (_, text) => 4_000 + 2 * text.length,
   });
 
   /** `changes` returns another number whenever admission might decide differently. */
@@ -104,7 +107,7 @@ export class TemplateCache {
   /** `object` is what was created from the template. */
   keep({ text, changes }: TemplateKey, object: DeepReadonly<KubeObject>): void {
     const first = new CreatedObject(object as KubeObject);
-    this.#created.set(text, { first, changes }, 2 * text.length);
+    this.#created.set(text, { first, changes });
   }
 }
 

@@ -3,12 +3,10 @@ import type { KubeObject } from "#api/index.ts";
 import type { ObjectMeta, OwnerReference } from "#api/types/meta.v1.ts";
 import { Table, equalJson } from "#lib/base/index.ts";
 import type { ResourceReference } from "#api/client/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 
 export const foregroundFinalizer = "foregroundDeletion";
 export const orphanFinalizer = "orphan";
-
-/** Uids of owners that are known to be gone. The number is limited. */
-const absentMax = 10_000;
 
 export interface GraphNode {
   readonly resource: ResourceReference<KubeObject>;
@@ -19,7 +17,13 @@ export class OwnerGraph {
   readonly #nodes = new Table<GraphNode>((node, uid) => uidOf(node) === uid);
   /** Slots of the dependents in the table, by the uid of the owner. */
   readonly #dependents = new Map<string, Set<number>>();
-  readonly #absent = new Set<string>();
+  /** Uids of owners that are known to be gone. For any other uid, the collector asks the API server. */
+  readonly #absent = new Cache<string, true>({
+    name: "absent-owners",
+    bytesMax: 2 * 1024 * 1024,
+    ageMs: 10 * 60_000,
+    bytesOf: () => 0,
+  });
 
   get(uid: string): GraphNode | undefined {
     return this.#nodes.get(uid);
@@ -35,12 +39,11 @@ export class OwnerGraph {
 
   /** The object was deleted, or the API server did not find it. Uids are never used again. */
   isAbsent(uid: string): boolean {
-    return this.#absent.has(uid);
+    return this.#absent.get(uid) ?? false;
   }
 
   noteAbsent(uid: string): void {
-    this.#absent.add(uid);
-    if (this.#absent.size > absentMax) this.#absent.delete(this.#absent.values().next().value!);
+    this.#absent.set(uid, true);
   }
 
   /**

@@ -1,15 +1,18 @@
 /** Evaluates device selectors, which are CEL expressions such as `device.driver == "gpu.example.com"`. Pure. */
 import type { DeviceSelector } from "#api/types/resource.v1.ts";
 import { Budget, compile, deviceEnvironment, deviceValue, evaluate, type StructValue } from "#api/cel/index.ts";
-import { LruMap } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
 import type { PooledDevice } from "./pools.ts";
 
-/** Expressions kept at most. */
-const programsMax = 256;
 /** Limit for one evaluation: about 10 ms. */
 const stepsMax = 100_000;
 
-const programs = new LruMap<string, ReturnType<typeof compile>>(programsMax);
+const programs = new Cache<string, ReturnType<typeof compile>>({
+  name: "device-selectors",
+  bytesMax: 4 * 1024 * 1024,
+  ageMs: 10 * 60_000,
+  bytesOf: (_, expression) => 1_000 + 30 * expression.length,
+});
 /** A `PooledDevice` never changes; a changed slice leads to new ones. */
 const results = new WeakMap<
   PooledDevice,

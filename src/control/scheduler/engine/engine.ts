@@ -3,7 +3,6 @@
  * pods and many decisions have in common is computed once and follows changes. A decision is then a pass or two over
  * typed arrays. Pure.
  */
-import { LruMap } from "#lib/base/index.ts";
 import type { Decision, ScoredNode } from "../decision/decision.ts";
 import { allUnavailable, noNodes, unavailable, withNotes } from "../decision/messages.ts";
 import { findIdleClaim } from "../devices/idle-claims.ts";
@@ -23,10 +22,11 @@ import type { ClusterIndex } from "./index/cluster-index.ts";
 import { NameOrder } from "./index/name-order.ts";
 import { Preemptor, type PreemptorOptions } from "./preempt/preemptor.ts";
 import { NodeScorer } from "./score/node-scorer.ts";
+import { tableCache } from "./table-cache.ts";
 
 /** An extended resource is rare if at most one node in so many has it. */
 const rarity = 4;
-/** Tables kept at most, of each sort: a few bytes a node each. */
+/** The number of tables that are kept of each sort. */
 const tablesMax = 256;
 
 const noFilters: readonly NamedFilter[] = [];
@@ -60,9 +60,24 @@ export class Engine {
   readonly #order: NameOrder;
   readonly #scorer: NodeScorer;
   readonly #preemptor: Preemptor;
-  readonly #nodeFits = new LruMap<string, NodeFit>(tablesMax);
-  readonly #resourceFits = new LruMap<string, ResourceFit>(tablesMax);
-  readonly #deviceFits = new LruMap<string, DeviceFit>(tablesMax);
+  readonly #nodeFits = tableCache<string, NodeFit>({
+    name: "scheduler-node-fits",
+    tablesMax,
+    bytesPerNode: 8,
+    nodes: () => this.#index.slots.capacity,
+  });
+  readonly #resourceFits = tableCache<string, ResourceFit>({
+    name: "scheduler-resource-fits",
+    tablesMax,
+    bytesPerNode: 8,
+    nodes: () => this.#index.slots.capacity,
+  });
+  readonly #deviceFits = tableCache<string, DeviceFit>({
+    name: "scheduler-device-fits",
+    tablesMax,
+    bytesPerNode: 8,
+    nodes: () => this.#index.slots.capacity,
+  });
   readonly #context: ConstructorParameters<typeof PreparedFilters>[2];
   readonly #feasible = new FeasibleNodes();
   #statusBySlot = new Int32Array(0);

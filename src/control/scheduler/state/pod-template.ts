@@ -6,6 +6,7 @@ import { equalJson } from "#lib/base/index.ts";
 import { controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels } from "#api/index.ts";
 import type { Container, ContainerStatus, Pod, Toleration } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
+import { Cache } from "#lib/cache/index.ts";
 import { termsOf, type PodTerms } from "./pod-terms.ts";
 import { claimKeys, hasDisks } from "../storage/claims.ts";
 import { isExtended, podRequests, type PodRequests, type Resources } from "./resources.ts";
@@ -50,10 +51,9 @@ export interface PodInfo {
   readonly hasOwnNeeds: boolean;
 }
 
-/** Then the table is emptied. Known pods keep their templates, and later pods share new ones. */
-const templatesMax = 50_000;
-/** The same for `#latest`. */
-const latestMax = 10_000;
+/** An estimate for a template without its pod, which the informer holds, and for the inputs of one. */
+const templateBytes = 1_000;
+const ageMs = 10 * 60_000;
 
 interface LatestTemplate {
   readonly inputs: unknown;
@@ -61,12 +61,23 @@ interface LatestTemplate {
 }
 
 export class PodTemplates {
-  readonly #byKey = new Map<string, PodTemplate>();
+  /** When a template leaves, known pods keep it, and later pods share a new one. */
+  readonly #byKey = new Cache<string, PodTemplate>({
+    name: "pod-templates",
+    bytesMax: 96 * 1024 * 1024,
+    ageMs,
+    bytesOf: () => templateBytes,
+  });
   /**
    * The latest template by the UID of the owner, or by the namespace for pods without one. The next pod mostly has the
    * same. To compare the two is much faster than to write a key, above all if they share parts of their specs.
    */
-  readonly #latest = new Map<string | undefined, LatestTemplate>();
+  readonly #latest = new Cache<string, LatestTemplate>({
+    name: "pod-templates-by-owner",
+    bytesMax: 12 * 1024 * 1024,
+    ageMs,
+    bytesOf: () => templateBytes,
+  });
 
   podInfo(pod: Pod): PodInfo {
     const claims = claimKeys(pod);
@@ -77,16 +88,10 @@ export class PodTemplates {
   templateOf(pod: Pod): PodTemplate {
     const controller = controllerOf(pod);
     const inputs = inputsOf(pod, controller);
-    const owner = controller?.uid ?? pod.metadata.namespace;
+    const owner = controller?.uid ?? pod.metadata.namespace ?? "";
     const latest = this.#latest.get(owner);
     if (latest && equalJson(inputs, latest.inputs)) return latest.template;
-    const key = JSON.stringify(inputs);
-    let template = this.#byKey.get(key);
-    if (!template) {
-      if (this.#byKey.size >= templatesMax) this.#byKey.clear();
-      this.#byKey.set(key, (template = podTemplate(pod)));
-    }
-    if (this.#latest.size >= latestMax) this.#latest.clear();
+    const template = this.#byKey.getOrCreate(JSON.stringify(inputs), () => podTemplate(pod));
     this.#latest.set(owner, { inputs, template });
     return template;
   }

@@ -2,6 +2,7 @@
  * Computes when a schedule is due, in local time of its time zone. As upstream: a local time that is skipped when
  * clocks are set forward has no run, and one that occurs twice when they are set back has two.
  */
+import { Cache } from "#lib/cache/index.ts";
 import type { Schedule } from "./schedule.ts";
 
 type CalendarSchedule = Extract<Schedule, { type: "calendar" }>;
@@ -47,7 +48,13 @@ function isDayOf(schedule: CalendarSchedule, at: Date): boolean {
   return schedule.isEitherDay ? isDay || isWeekday : isDay && isWeekday;
 }
 
-const formats = new Map<string, Intl.DateTimeFormat>();
+/** A format takes long to make. Its memory lies in ICU, outside of the heap. */
+const formats = new Cache<string, Intl.DateTimeFormat>({
+  name: "time-zones",
+  bytesMax: 8 * 1024 * 1024,
+  ageMs: 60 * 60_000,
+  bytesOf: () => 32 * 1024,
+});
 
 /** Returns a function that makes a Date whose UTC fields are the local time of `timeZone`. */
 function wallClock(timeZone: string): (timeMs: number) => Date {

@@ -2,7 +2,6 @@
  * DefaultPreemption for a pod that fits on no node: finds the node where the removal of less important pods does least
  * harm. Pure.
  */
-import { LruMap } from "#lib/base/index.ts";
 import { noVictims, notHelpful, preemptionFailed, unavailable } from "../../decision/messages.ts";
 import type { Snapshot } from "../../plugins/plugin.ts";
 import {
@@ -19,11 +18,7 @@ import type { PreparedFilters } from "../filter/prepared-filters.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import { PreemptionCache, type PreemptionResult } from "./preemption-cache.ts";
 import { noLowerPriority, preemptible, VictimTable } from "./victim-table.ts";
-
-/** Tables kept at most: 44 bytes a node each. */
-const tablesMax = 64;
-/** Caches kept at most; each holds the victims of all nodes. */
-const cachesMax = 16;
+import { tableCache } from "../table-cache.ts";
 
 export interface PreemptorOptions {
   /** By slot: why each node refused the pod; `noNode` where the filters were not asked. */
@@ -42,8 +37,18 @@ export class Preemptor {
   readonly #index: ClusterIndex;
   readonly #statuses: FilterStatuses;
   readonly #statusAt: (pod: PodInfo, node: NodeInfo) => number;
-  readonly #tables = new LruMap<string, VictimTable>(tablesMax);
-  readonly #caches = new LruMap<PodTemplate, PreemptionCache>(cachesMax);
+  readonly #tables = tableCache<string, VictimTable>({
+    name: "scheduler-victim-tables",
+    tablesMax: 64,
+    bytesPerNode: 44,
+    nodes: () => this.#index.slots.capacity,
+  });
+  readonly #caches = tableCache<PodTemplate, PreemptionCache>({
+    name: "scheduler-preemptions",
+    tablesMax: 16,
+    bytesPerNode: 200,
+    nodes: () => this.#index.slots.capacity,
+  });
 
   /** `statusAt` prepares all filters again for the cluster as it is at the moment. */
   constructor(

@@ -1,6 +1,5 @@
 /** Scores the feasible nodes and picks the best. Pure. */
 import { hasResourceClaims } from "#api/index.ts";
-import { LruMap } from "#lib/base/index.ts";
 import { pickEqual } from "../../decision/tie-break.ts";
 import { dynamicResources } from "../../plugins/dynamic-resources.ts";
 import { scoreMax, type Plugin, type Snapshot } from "../../plugins/plugin.ts";
@@ -19,8 +18,9 @@ import { BestNodeClasses } from "./best-node-classes.ts";
 import { BestNodes } from "./best-nodes.ts";
 import { affinityScore, DomainScores, spreadScore, unscored, type Bounds } from "./domain-scores.ts";
 import { ImageScores } from "./image-scores.ts";
+import { tableCache } from "../table-cache.ts";
 
-/** Tables kept at most, of each sort: 4 bytes a node each, about 10 where pods are to be spread. */
+/** The number of tables that are kept of each sort. */
 const tablesMax = 256;
 
 export class NodeScorer {
@@ -30,8 +30,18 @@ export class NodeScorer {
   readonly #rules: DomainRules;
   readonly #order: NameOrder;
   readonly #bestNodes = new WeakMap<ResourceFit, WeakMap<NodeFit, BestNodes>>();
-  readonly #bestNodeClasses = new LruMap<PodTemplate, BestNodeClasses>(tablesMax);
-  readonly #images = new LruMap<string, ImageScores>(tablesMax);
+  readonly #bestNodeClasses = tableCache<PodTemplate, BestNodeClasses>({
+    name: "scheduler-node-classes",
+    tablesMax,
+    bytesPerNode: 10,
+    nodes: () => this.#index.slots.capacity,
+  });
+  readonly #images = tableCache<string, ImageScores>({
+    name: "scheduler-image-scores",
+    tablesMax,
+    bytesPerNode: 4,
+    nodes: () => this.#index.slots.capacity,
+  });
   readonly #weights: Readonly<Record<"taints" | "nodes" | "affinity" | "spread" | "images" | "devices", number>>;
   /** Plugins whose scores the engine does not compute (`Plugin.engine`). */
   readonly #otherPlugins: readonly Plugin[];

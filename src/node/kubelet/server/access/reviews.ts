@@ -3,7 +3,7 @@ import type { TokenReview } from "#api/types/authentication.v1.ts";
 import type { SubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Client } from "#api/client/index.ts";
 import { Semaphore, type World } from "#lib/base/index.ts";
-import { Answers } from "./answers.ts";
+import { LoadingCache } from "#lib/cache/index.ts";
 
 export interface User {
   readonly username: string;
@@ -22,7 +22,7 @@ export interface ReviewsOptions {
 const tokenMs = 2 * 60_000;
 const allowedMs = 5 * 60_000;
 const refusedMs = 30_000;
-const countMax = 4096;
+const bytesMax = 8 * 1024 * 1024;
 const timeoutMs = 10_000;
 /** Strangers can cause any number of questions. */
 const questionsMax = 16;
@@ -32,34 +32,45 @@ export class Reviews {
   readonly #options: ReviewsOptions;
   readonly #questions = new Semaphore(questionsMax);
   /** `null`: the token is invalid. */
-  readonly #users: Answers<User | null>;
-  readonly #decisions: Answers<boolean>;
+  readonly #users: LoadingCache<User | null>;
+  readonly #decisions: LoadingCache<boolean>;
 
   constructor(options: ReviewsOptions) {
     this.#options = options;
     const { clock } = options.world;
-    this.#users = new Answers({ clock, countMax, keptMs: () => tokenMs });
-    this.#decisions = new Answers({ clock, countMax, keptMs: (isAllowed) => (isAllowed ? allowedMs : refusedMs) });
+    this.#users = new LoadingCache(clock, { name: "token-reviews", bytesMax });
+    this.#decisions = new LoadingCache(clock, { name: "access-reviews", bytesMax });
   }
 
   userOf(token: string): User | null | Promise<User | null> {
-    return this.#users.get(token, async () => {
-      const { status } = await this.#ask<TokenReview>("authentication.k8s.io", "tokenreviews", { token });
-      const user = status?.user;
-      if (status?.authenticated !== true || !user?.username) return null;
-      const { username, uid, groups = [], extra } = user;
-      return { username, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
-    });
+    return this.#users.get(
+      token,
+      () => this.#reviewToken(token),
+      () => tokenMs,
+    );
   }
 
   isAllowed(user: User, verb: string, subresource: string): boolean | Promise<boolean> {
-    return this.#decisions.get(JSON.stringify([user, verb, subresource]), async () => {
-      const { username, ...rest } = user;
-      const of = { version: "v1", resource: "nodes", subresource, name: this.#options.nodeName };
-      const spec = { ...rest, user: username, resourceAttributes: { verb, ...of } };
-      const { status } = await this.#ask<SubjectAccessReview>("authorization.k8s.io", "subjectaccessreviews", spec);
-      return status?.allowed === true && status.denied !== true;
-    });
+    return this.#decisions.get(
+      JSON.stringify([user, verb, subresource]),
+      () => this.#reviewAccess(user, verb, subresource),
+      (isAllowed) => (isAllowed ? allowedMs : refusedMs),
+    );
+  }
+
+  async #reviewToken(token: string): Promise<User | null> {
+    const { status } = await this.#ask<TokenReview>("authentication.k8s.io", "tokenreviews", { token });
+    const user = status?.user;
+    if (status?.authenticated !== true || !user?.username) return null;
+    const { username, uid, groups = [], extra } = user;
+    return { username, groups, ...(uid ? { uid } : {}), ...(extra ? { extra } : {}) };
+  }
+
+  async #reviewAccess({ username, ...rest }: User, verb: string, subresource: string): Promise<boolean> {
+    const of = { version: "v1", resource: "nodes", subresource, name: this.#options.nodeName };
+    const spec = { ...rest, user: username, resourceAttributes: { verb, ...of } };
+    const { status } = await this.#ask<SubjectAccessReview>("authorization.k8s.io", "subjectaccessreviews", spec);
+    return status?.allowed === true && status.denied !== true;
   }
 
   #ask<Review>(group: string, plural: string, spec: object): Promise<Review> {

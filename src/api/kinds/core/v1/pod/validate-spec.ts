@@ -15,6 +15,7 @@ import { duplicate, forbiddenField, invalidValue, required } from "#api/meta/sta
 import type { FieldError } from "#api/meta/status.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HostAlias, PodDNSConfig, PodSpec } from "#api/types/core.v1.ts";
+import { Cache } from "#lib/cache/index.ts";
 import { aggregateRequests, validateResources } from "./resources.ts";
 import { validateContainers, validateEphemeralContainers, validateInitContainers } from "./validate-containers.ts";
 import type { ContainerContext } from "./validate-containers.ts";
@@ -31,23 +32,22 @@ interface PodSpecContext {
   readonly path: string;
 }
 
-/**
- * JSON of valid specs. Pods of one template have equal specs, which are validated once. When full, the set is cleared.
- */
-const validSpecs = new Set<string>();
-const validSpecsMax = 1_000;
+/** JSON of valid specs. Pods of one template have equal specs, which are validated once. */
+const validSpecs = new Cache<string, true>({
+  name: "valid-pod-specs",
+  bytesMax: 2 * 1024 * 1024,
+  ageMs: 5 * 60_000,
+  bytesOf: () => 0,
+});
 const textLengthMax = 4_096;
 
 export function validatePodSpec(spec: PodSpec, context: PodSpecContext): FieldError[] {
   // The name of the claim of an ephemeral volume contains the name of the pod, so the result depends on the pod.
   if (spec.volumes?.some(({ ephemeral }) => ephemeral)) return validateSpec(spec, context);
   const text = `${context.meta === undefined ? "template" : "pod"} ${JSON.stringify(spec)}`;
-  if (validSpecs.has(text)) return [];
+  if (validSpecs.get(text)) return [];
   const errors = validateSpec(spec, context);
-  if (errors.length === 0 && text.length <= textLengthMax) {
-    if (validSpecs.size >= validSpecsMax) validSpecs.clear();
-    validSpecs.add(text);
-  }
+  if (errors.length === 0 && text.length <= textLengthMax) validSpecs.set(text, true);
   return errors;
 }
 

@@ -1,0 +1,34 @@
+/** A rate limit for each key, such as a user or a namespace. Pure. */
+import { type Rate, TokenBucket } from "#lib/base/index.ts";
+import { Cache } from "#lib/cache/index.ts";
+
+export interface TokenBucketsOptions {
+  /** The name of the cache. */
+  readonly name: string;
+  readonly rate: Rate;
+  readonly keysMax: number;
+}
+
+/** The least recently used buckets are dropped, and begin anew with a full burst. */
+export class TokenBuckets {
+  readonly #rate: Rate;
+  readonly #buckets: Cache<string, TokenBucket>;
+
+  constructor({ name, rate, keysMax }: TokenBucketsOptions) {
+    this.#rate = rate;
+    this.#buckets = new Cache({
+      name,
+      bytesMax: 16 * 1024 * 1024,
+      entriesMax: keysMax,
+      // After this time a bucket is full, and so equal to a new one.
+      ageMs: (rate.burst / rate.perSecond) * 1000,
+      bytesOf: () => 50,
+    });
+  }
+
+  /** False if the rate is exceeded. */
+  take(key: string, nowMs: number): boolean {
+    const bucket = this.#buckets.getOrCreate(key, () => new TokenBucket(this.#rate, nowMs));
+    return bucket.take(nowMs);
+  }
+}

@@ -1,0 +1,56 @@
+import { expect, test } from "bun:test";
+import { Cache, cacheBytesByName, type CacheOptions, expireCaches, expiryIntervalMs } from "./cache.ts";
+
+/** Each value is its own size in bytes. */
+const newCache = (options: Partial<CacheOptions<string, number>> = {}) =>
+  new Cache<string, number>({ name: "test", bytesMax: 10_000, ageMs: 60_000, bytesOf: (bytes) => bytes, ...options });
+
+const keysOf = (cache: Cache<string, number>) => ["a", "b", "c", "d"].filter((key) => cache.get(key) !== undefined);
+
+test("the least recently used entry leaves when the bytes exceed the bound", () => {
+  const cache = newCache();
+  cache.set("a", 4_000);
+  cache.set("b", 4_000);
+  cache.get("a");
+  cache.set("c", 4_000);
+  expect(keysOf(cache)).toEqual(["a", "c"]);
+});
+
+test("the least recently used entry leaves when the entries exceed their bound", () => {
+  const cache = newCache({ entriesMax: 2 });
+  for (const key of ["a", "b", "a", "c"]) cache.getOrCreate(key, () => 1);
+  expect(keysOf(cache)).toEqual(["a", "c"]);
+});
+
+test("an entry that is larger than the cache is not kept and pushes nothing out, also if its key is the large part", () => {
+  const cache = newCache();
+  cache.set("a", 1);
+  expect(cache.getOrCreate("b", () => 10_001)).toBe(10_001);
+  cache.set("k".repeat(10_000), 1);
+  expect(keysOf(cache)).toEqual(["a"]);
+  expect(cache.size).toBe(1);
+});
+
+test("entries that are not used leave at their age without being read, and entries in use stay", () => {
+  const cache = newCache({ ageMs: 2 * expiryIntervalMs });
+  cache.set("a", 1);
+  cache.set("b", 1);
+  const sizes = [1, 2, 3, 4, 5, 6].map((round) => {
+    if (round <= 4) cache.get("a");
+    expireCaches();
+    return cache.size;
+  });
+  expect(sizes).toEqual([2, 2, 1, 1, 1, 0]);
+  expect(cache.bytes).toBe(0);
+});
+
+test("caches of one name are added up, also after one was cleared", () => {
+  const first = newCache({ name: "twins" });
+  const second = newCache({ name: "twins" });
+  first.set("a", 1);
+  first.clear();
+  first.set("a", 1_000);
+  second.set("a", 2_000);
+  expect(first.bytes).toBeGreaterThan(1_000);
+  expect(cacheBytesByName().get("twins")).toBe(first.bytes + second.bytes);
+});

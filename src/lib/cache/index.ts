@@ -1,0 +1,2 @@
+export { Cache, cacheBytesByName, expireCaches, expiryIntervalMs } from "./cache.ts";
+export { LoadingCache } from "./loading-cache.ts";
