@@ -19,6 +19,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/log-file": ["lib/base"],
   "lib/grpc": ["lib/http", "lib/protobuf", "lib/socket", "lib/base"],
   "lib/cache": ["lib/base"],
+  "lib/metrics": ["lib/cache", "lib/base"],
   "lib/spdy": ["lib/base"],
   "lib/rpc": ["lib/base"],
   "lib/linux": ["lib/base"],
@@ -28,7 +29,7 @@ const layers: Record<string, readonly string[]> = {
   "store/raft": ["lib/base"],
   "store/mvcc": ["lib/base"],
   "store/history": ["store/mvcc", "lib/rpc", "lib/base"],
-  "store/member": ["store/raft", "store/mvcc", "lib/linux", "lib/socket", "lib/base"],
+  "store/member": ["store/raft", "store/mvcc", "lib/linux", "lib/socket", "lib/metrics", "lib/base"],
   "store/etcd": ["store/mvcc", "lib/grpc", "lib/base"],
   "store/backup": ["store/etcd", "store/mvcc", "lib/pack", "lib/base"],
   "store/cluster": ["store/mvcc", "lib/base"],
@@ -40,7 +41,7 @@ const layers: Record<string, readonly string[]> = {
   "api/client": ["api", "lib/cache", "lib/base"],
   "api/routing": ["api/client", "api/cel", "api", "lib/base"],
 
-  "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/cache", "lib/base"],
+  "apiserver/encryption": ["api", "store/mvcc", "lib/grpc", "lib/cache", "lib/metrics", "lib/base"],
   apiserver: [
     "apiserver/encryption",
     "api/crd",
@@ -53,6 +54,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/socket",
     "lib/websocket",
     "lib/cache",
+    "lib/metrics",
     "lib/base",
     "lib/log-file",
     "lib/pki",
@@ -98,11 +100,12 @@ const layers: Record<string, readonly string[]> = {
     "lib/socket",
     "lib/websocket",
     "lib/cache",
+    "lib/metrics",
     "lib/base",
   ],
   "node/proxy": ["api/client", "api", "lib/netlink", "lib/socket", "lib/base"],
   "node/policy": ["api/client", "api", "lib/netlink", "lib/base"],
-  "node/ingress": ["node/proxy", "api/client", "api/routing", "api", "lib/acme", "lib/http", "lib/base"],
+  "node/ingress": ["node/proxy", "api/client", "api/routing", "api", "lib/acme", "lib/http", "lib/metrics", "lib/base"],
   "node/announcer": ["api/client", "api", "lib/linux", "lib/netlink", "lib/base"],
   "node/dns": ["api/client", "api", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
 
@@ -336,6 +339,11 @@ describe("tidy", () => {
     const pattern = /\.message\s*(?:\.(?:includes|startsWith|endsWith|match|search|indexOf)\(|[!=]==\s*["'`]\w)/;
     const wrong = production.filter((file) => pattern.test(stripComments(file.text)));
     expect(wrong.map((file) => file.path)).toEqual([]);
+  });
+
+  test("only lib/metrics writes Prometheus' text format", () => {
+    const writers = production.filter((file) => /# (TYPE|HELP) /.test(file.text));
+    expect(writers.map((file) => file.path)).toEqual(["src/lib/metrics/text-format.ts"]);
   });
 
   test("no markers of unfinished work", () => {

@@ -1,7 +1,8 @@
 /** The paths that are not resources, one line each. Hono routes them; the chain has authorized the request. */
 import { Hono } from "hono";
 import { unknownPath } from "#api/index.ts";
-import { type Clock, prometheusType } from "#lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
+import { prometheusType } from "#lib/metrics/index.ts";
 import type { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { readBody, type Handler, type RequestContext } from "./context.ts";
 import {

@@ -2,6 +2,7 @@
 import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { unauthorized } from "#api/index.ts";
+import { formatCacheMetrics, Registry } from "#lib/metrics/index.ts";
 import { createAggregation, type Aggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
 import { noteResponse } from "./audit/bodies.ts";
@@ -17,7 +18,7 @@ import { serverChecks } from "./discovery/health.ts";
 import { createOpenApi } from "./discovery/openapi.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
-import { cacheGauges, flowGauges } from "./gauges.ts";
+import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
 import { handleResource } from "./handlers/resource.ts";
 import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { overWebSocket } from "./handlers/response/over-websocket.ts";
@@ -115,8 +116,12 @@ function createHandlers(
     openApi: aggregatedOpenApi(createOpenApi(versions, version), aggregator),
     checks: [...serverChecks(parts, state), ...(options.checks ?? [])],
     async metrics() {
-      const gauges = { ...cacheGauges(cache), ...flowGauges(flowControl), ...aggregator.gauges(), ...audit?.gauges() };
-      return metrics.render(gauges) + ((await moreMetrics?.()) ?? "");
+      const registry = new Registry();
+      collectWatchCache(registry, cache);
+      collectFlowControl(registry, flowControl);
+      aggregator.collectMetrics(registry);
+      audit?.collectMetrics(registry);
+      return metrics.format() + registry.format() + formatCacheMetrics() + ((await moreMetrics?.()) ?? "");
     },
     clock: world.clock,
     version,

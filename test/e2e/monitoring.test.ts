@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { parseMetrics } from "../support/prometheus.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, obstacle } from "./harness.ts";
 import { busyboxImage, importBusybox } from "./images.ts";
@@ -67,6 +68,14 @@ describe.skipIf(cannotRun(obstacle))("monitoring", () => {
       expect([path, (await get(path, "default")).status]).toEqual([path, 403]);
     }
     expect((await get("/pods", "metrics")).status).toBe(403);
+  });
+
+  test("every family of the server and of the node has a help text, and a type that fits its name", async () => {
+    const scrape = async (path: string) => parseMetrics(`${(await cluster.must(["get", "--raw", path])).trim()}\n`);
+    const ofServer = await scrape("/metrics");
+    expect(ofServer.get("etcd_server_proposals_committed_total")).toMatchObject([{ type: "counter" }]);
+    expect(ofServer.get("kubun_event_loop_lag_seconds_count")).toHaveLength(2);
+    expect((await scrape("/api/v1/nodes/n1/proxy/metrics")).has("kubun_cache_bytes")).toBe(true);
   });
 
   test("log collectors find the logs of containers, also just after their pod", async () => {

@@ -10,17 +10,33 @@ export interface Series {
 
 export type Scrape = ReadonlyMap<string, readonly Series[]>;
 
-/** As strict as Prometheus itself. By the names of the series. */
+/** Upstream's names that break the rule that exactly the counters end in `_total`. */
+const irregularNames: ReadonlySet<string> = new Set([
+  "apiserver_admission_webhook_fail_open_count",
+  "container_fs_inodes_total",
+  "container_memory_failcnt",
+  "etcd_debugging_mvcc_keys_total",
+]);
+
+/**
+ * As strict as Prometheus itself. Each series must also have a help text, and a type that fits its name. The result is by
+ * the names of the series.
+ */
 export function parseMetrics(text: string): Scrape {
   const types = new Map<string, string>();
+  const withHelp = new Set<string>();
   const found = new Map<string, Series[]>();
   const seen = new Set<string>();
   for (const line of text.split("\n").slice(0, -1)) {
     const comment = /^# (HELP|TYPE) ([a-z_]+) (.+)$/.exec(line);
     if (comment) {
-      if (comment[1] === "TYPE") {
-        expect([line, types.has(comment[2]!)]).toEqual([line, false]);
-        types.set(comment[2]!, comment[3]!);
+      const [, keyword, name = "", content = ""] = comment;
+      if (keyword === "HELP") withHelp.add(name);
+      else {
+        expect([line, types.has(name), withHelp.has(name)]).toEqual([line, false, true]);
+        const isRegular = name.endsWith("_total") === (content === "counter");
+        expect([line, isRegular]).toEqual([line, !irregularNames.has(name)]);
+        types.set(name, content);
       }
       continue;
     }
@@ -29,8 +45,10 @@ export function parseMetrics(text: string): Scrape {
     const [, name = "", labels = "", value, at] = parts!;
     expect([line, seen.has(`${name}{${labels}}`)]).toEqual([line, false]);
     seen.add(`${name}{${labels}}`);
+    const type = types.get(name) ?? types.get(name.replace(/_(bucket|sum|count)$/, ""));
+    if (type === undefined) throw new Error(`the series has no type: ${line}`);
     const series = {
-      type: types.get(name) ?? types.get(name.replace(/_(bucket|sum|count)$/, "")) ?? "untyped",
+      type,
       labels: Object.fromEntries([...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, text]) => [key!, text!])),
       value: Number(value),
       atMs: at === undefined ? undefined : Number(at),

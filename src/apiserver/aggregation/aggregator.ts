@@ -2,9 +2,9 @@
 import { decodeParsed, isConditionTrue } from "#api/index.ts";
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { APIResource, APIResourceList } from "#api/types/meta.v1.ts";
+import { formatLabels, type Registry } from "#lib/metrics/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import type { RemoteResources, RemoteVersion } from "../discovery/documents.ts";
-import type { Gauges } from "../metrics.ts";
 import type { OutboundRequest } from "../outbound/http-transport.ts";
 import { unavailable } from "../outbound/unavailable.ts";
 import type { ExtensionClient } from "./extension-client.ts";
@@ -78,12 +78,11 @@ export class Aggregator {
     }
   }
 
-  gauges(): Gauges {
-    const series = this.remotes.map(({ service, isAvailable }) => [
-      `name="${service.metadata.name}"`,
-      isAvailable ? 0 : 1,
-    ]);
-    return { aggregator_unavailable_apiservice: Object.fromEntries(series) as Record<string, number> };
+  collectMetrics(registry: Registry): void {
+    const gauge = registry.gauge("aggregator_unavailable_apiservice", "1 if the APIService is not available");
+    for (const { service, isAvailable } of this.remotes) {
+      gauge.set(Number(!isAvailable), formatLabels({ name: service.metadata.name! }));
+    }
   }
 
   /** The discovery documents of all extension servers. */

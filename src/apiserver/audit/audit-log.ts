@@ -1,6 +1,6 @@
 /** The audit log: the policy decides, backends write. `links.ts` joins it to the chain. */
 import { type World } from "#lib/base/index.ts";
-import type { Gauges } from "../metrics.ts";
+import { formatLabels, type Registry } from "#lib/metrics/index.ts";
 import type { RequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 import type { AuditEvent } from "./event.ts";
@@ -77,16 +77,18 @@ export class AuditLog {
     this.#rejected++;
   }
 
-  gauges(): Gauges {
-    const byLevel = Object.entries(this.#levels).map(([level, count]) => [`level="${level}"`, count] as const);
-    const lost = this.#options.backends.map(({ name, lost: count }) => [`plugin="${name}"`, count] as const);
-    return {
-      apiserver_audit_event_total: this.#events,
-      apiserver_audit_level_total: Object.fromEntries(byLevel),
-      apiserver_audit_error_total: Object.fromEntries(lost),
-      apiserver_audit_requests_rejected_total: this.#rejected,
-      kubun_audit_omitted_refusals_total: this.#omittedRefusals,
-    };
+  collectMetrics(registry: Registry): void {
+    registry.counter("apiserver_audit_event_total", "Audit events that were made").set(this.#events);
+    const levels = registry.counter("apiserver_audit_level_total", "Requests by the level of their audit");
+    for (const [level, count] of Object.entries(this.#levels)) levels.set(count, formatLabels({ level }));
+    const errors = registry.counter("apiserver_audit_error_total", "Audit events that a backend has lost");
+    for (const { name, lost } of this.#options.backends) errors.set(lost, formatLabels({ plugin: name }));
+    registry
+      .counter("apiserver_audit_requests_rejected_total", "Requests that failed because they could not be audited")
+      .set(this.#rejected);
+    registry
+      .counter("kubun_audit_omitted_refusals_total", "Refusals that were left out because of their rate")
+      .set(this.#omittedRefusals);
   }
 
   async close(): Promise<void> {

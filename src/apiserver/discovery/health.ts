@@ -1,6 +1,6 @@
 /** `/healthz`, `/livez`, `/readyz`: named checks, one line each with `?verbose`. `/metrics/slis` has their results. */
 import { unknownPath } from "#api/index.ts";
-import { formatFamily, formatLabels } from "#lib/base/index.ts";
+import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 
@@ -39,10 +39,9 @@ type Endpoint = "healthz" | "livez" | "readyz";
 
 export class HealthChecks {
   readonly #checks: readonly HealthCheck[];
-  /** How often each check has had a result, by the labels of the metric. */
-  readonly #counts = new Map<string, number>();
-  /** 1: the last result was good. */
-  readonly #last = new Map<string, 0 | 1>();
+  readonly #registry = new Registry();
+  readonly #last = this.#registry.gauge("kubernetes_healthcheck", "1 if the check succeeds");
+  readonly #counts = this.#registry.counter("kubernetes_healthchecks_total", "Results of the check");
 
   constructor(checks: readonly HealthCheck[]) {
     this.#checks = checks;
@@ -74,17 +73,7 @@ export class HealthChecks {
     for (const endpoint of ["livez", "readyz"] as const) {
       for (const each of this.#of(endpoint)) await this.#run(endpoint, each);
     }
-    const values = (of: ReadonlyMap<string, number>) => [...of].map(([labels, value]) => ({ labels, value }));
-    return [
-      formatFamily(
-        { name: "kubernetes_healthcheck", type: "gauge", help: "1 if the check succeeds" },
-        values(this.#last),
-      ),
-      formatFamily(
-        { name: "kubernetes_healthchecks_total", type: "counter", help: "Results of the check" },
-        values(this.#counts),
-      ),
-    ].join("");
+    return this.#registry.format();
   }
 
   #of(endpoint: Endpoint): readonly HealthCheck[] {
@@ -95,9 +84,8 @@ export class HealthChecks {
     const problem = await problemOf(check);
     const { name } = check;
     const status = problem === undefined ? "success" : "error";
-    const counted = formatLabels({ name, status, type });
-    this.#counts.set(counted, (this.#counts.get(counted) ?? 0) + 1);
-    this.#last.set(formatLabels({ name, type }), problem === undefined ? 1 : 0);
+    this.#counts.add(1, formatLabels({ name, status, type }));
+    this.#last.set(problem === undefined ? 1 : 0, formatLabels({ name, type }));
     return problem;
   }
 }

@@ -2,6 +2,7 @@
 import type { ResourceDefinition } from "#api/index.ts";
 import type { Cancel } from "#lib/base/index.ts";
 import type { LeaderKey, Past, Storage } from "#store/mvcc/index.ts";
+import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { encryptedPast, encryptedStorage } from "./encrypted-storage.ts";
 import { afterRewrite, planLeader, serversUnlike, waitsFor } from "./key-plan.ts";
 import { ClusterKeys, type ClusterKeysOptions } from "./keys.ts";
@@ -74,9 +75,15 @@ export class Encryption {
 
   /** Text for `/metrics`, with upstream's names. */
   metrics(): string {
-    const name = "apiserver_encryption_config_controller_automatic_reloads_total";
+    const registry = new Registry();
+    const reloads = registry.counter(
+      "apiserver_encryption_config_controller_automatic_reloads_total",
+      "Changes of the encryption configuration that were read, by their result",
+    );
     const { success, failure } = this.#settings.reloads;
-    return `# TYPE ${name} counter\n${name}{status="success"} ${success}\n${name}{status="failure"} ${failure}\n`;
+    reloads.set(success, formatLabels({ status: "success" }));
+    reloads.set(failure, formatLabels({ status: "failure" }));
+    return registry.format();
   }
 
   past(past: Past): Past {

@@ -2,7 +2,8 @@
 import { resources } from "#api/index.ts";
 import { type ApiServer, createApiServer, createHelper, createKubeletConnector, listen } from "#apiserver/index.ts";
 import { alwaysOnControllers, controllerPermissions } from "#control/controllers/index.ts";
-import { cidrsOf, followClockSteps, joinHostPort, LoopLag, repeat } from "#lib/base/index.ts";
+import { cidrsOf, followClockSteps, joinHostPort, repeat } from "#lib/base/index.ts";
+import { LoopLag } from "#lib/metrics/index.ts";
 import { JoinService, readNodes } from "#store/cluster/index.ts";
 import { serviceAccountIssuer } from "../config/access-config.ts";
 import { readCertificateList } from "../certificates/certificate-list.ts";

@@ -1,12 +1,7 @@
 /** Metrics of the store, of the event loops and of the process, added to those of the API server. */
 import { readFileSync } from "node:fs";
-import {
-  formatProcessMetrics,
-  type LagHistogram,
-  lagBoundsSeconds,
-  parseBootTimeMs,
-  parseProcessUsage,
-} from "#lib/base/index.ts";
+import { parseBootTimeMs, parseProcessUsage } from "#lib/base/index.ts";
+import { formatLabels, formatProcessMetrics, type HistogramData, Registry } from "#lib/metrics/index.ts";
 import type { NodeCertificates } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import { earliestEnd } from "../certificates/certificate-warnings.ts";
@@ -14,21 +9,20 @@ import { earliestEnd } from "../certificates/certificate-warnings.ts";
 /** Metrics that etcd has, too, have the same names. */
 export async function nodeMetrics(
   member: Member | undefined,
-  apiLag: LagHistogram,
+  apiLag: HistogramData,
   restarts: ReadonlyMap<string, number>,
   certificates: readonly NodeCertificates[],
 ): Promise<string> {
+  const registry = new Registry();
+  const lag = registry.histogram<HistogramData>("kubun_event_loop_lag_seconds", "How late a thread runs its timers");
+  lag.series.set(formatLabels({ thread: "api" }), apiLag);
   const consensusLag = await member?.consensusLag();
-  const lines = [
-    "# TYPE kubun_event_loop_lag_seconds histogram",
-    ...lagLines("api", apiLag),
-    ...(consensusLag === undefined ? [] : lagLines("consensus", consensusLag)),
-    "# TYPE kubun_part_restarts_total counter",
-    ...Array.from(restarts, ([part, count]) => `kubun_part_restarts_total{part="${part}"} ${count}`),
-    ...certificateLines(certificates),
-    ...(member === undefined ? [] : memberLines(member)),
-  ];
-  return `${lines.join("\n")}\n${processMetrics()}`;
+  if (consensusLag !== undefined) lag.series.set(formatLabels({ thread: "consensus" }), consensusLag);
+  const restarted = registry.counter("kubun_part_restarts_total", "How often a part of the node was started again");
+  for (const [part, count] of restarts) restarted.set(count, formatLabels({ part }));
+  collectCertificates(registry, certificates);
+  if (member !== undefined) collectMember(registry, member);
+  return registry.format() + processMetrics();
 }
 
 function processMetrics(): string {
@@ -36,45 +30,34 @@ function processMetrics(): string {
   return formatProcessMetrics(parseProcessUsage(readFileSync("/proc/self/stat", "utf8"), bootedAtMs));
 }
 
-/** For each node the certificate that ends first. */
-function certificateLines(nodes: readonly NodeCertificates[]): readonly string[] {
-  const end = "kubun_certificate_expiration_timestamp_seconds";
-  const failed = "kubun_certificate_renewal_failed";
-  return [
-    `# TYPE ${end} gauge`,
-    ...nodes.map(({ node, certificates }) => `${end}{node="${node}"} ${earliestEnd(certificates) / 1000}`),
-    `# TYPE ${failed} gauge`,
-    ...nodes.map(({ node, problem }) => `${failed}{node="${node}"} ${Number(problem !== undefined)}`),
-  ];
+function collectCertificates(registry: Registry, nodes: readonly NodeCertificates[]): void {
+  const ends = registry.gauge(
+    "kubun_certificate_expiration_timestamp_seconds",
+    "End of the node's certificate that ends first, in seconds since 1970",
+  );
+  const failures = registry.gauge("kubun_certificate_renewal_failed", "1 if the node cannot renew its certificates");
+  for (const { node, certificates, problem } of nodes) {
+    const labels = formatLabels({ node });
+    ends.set(earliestEnd(certificates) / 1000, labels);
+    failures.set(Number(problem !== undefined), labels);
+  }
 }
 
-function lagLines(thread: string, { buckets, count, sumSeconds }: LagHistogram): readonly string[] {
-  const name = "kubun_event_loop_lag_seconds";
-  const label = `thread="${thread}"`;
-  return [
-    ...lagBoundsSeconds.map((bound, i) => `${name}_bucket{${label},le="${bound}"} ${buckets[i]}`),
-    `${name}_bucket{${label},le="+Inf"} ${count}`,
-    `${name}_sum{${label}} ${sumSeconds}`,
-    `${name}_count{${label}} ${count}`,
-  ];
-}
-
-function memberLines(member: Member): readonly string[] {
+function collectMember(registry: Registry, member: Member): void {
   const status = member.status();
-  const gauges: Readonly<Record<string, number>> = {
-    etcd_server_has_leader: Number(status.leader !== 0),
-    etcd_server_is_leader: Number(status.role === "leader"),
-    etcd_server_proposals_committed_total: status.committedIndex,
-    etcd_server_proposals_applied_total: status.appliedIndex,
-    etcd_server_proposals_pending: status.pendingProposals,
-    etcd_debugging_mvcc_keys_total: status.keyCount,
-    etcd_debugging_mvcc_current_revision: status.revision,
-    etcd_debugging_mvcc_compact_revision: status.compactRevision,
-    kubun_raft_term: status.term,
-    kubun_raft_recovering: Number(status.isRecovering),
-    kubun_raft_lost_entries: status.lostEntries.get(status.memberId) ?? 0,
-    kubun_log_bytes: status.logBytes,
-    kubun_snapshot_bytes: status.snapshotBytes,
-  };
-  return Object.entries(gauges).flatMap(([name, value]) => [`# TYPE ${name} gauge`, `${name} ${value}`]);
+  const gauge = (name: string, help: string, value: number) => registry.gauge(name, help).set(value);
+  const counter = (name: string, help: string, value: number) => registry.counter(name, help).set(value);
+  gauge("etcd_server_has_leader", "1 if this member knows a leader", Number(status.leader !== 0));
+  gauge("etcd_server_is_leader", "1 if this member is the leader", Number(status.role === "leader"));
+  counter("etcd_server_proposals_committed_total", "Committed entries of the log", status.committedIndex);
+  counter("etcd_server_proposals_applied_total", "Applied entries of the log", status.appliedIndex);
+  gauge("etcd_server_proposals_pending", "Proposals that wait for their result", status.pendingProposals);
+  gauge("etcd_debugging_mvcc_keys_total", "Keys in the store", status.keyCount);
+  gauge("etcd_debugging_mvcc_current_revision", "Newest revision of the store", status.revision);
+  gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction", status.compactRevision);
+  gauge("kubun_raft_term", "Raft term of this member", status.term);
+  gauge("kubun_raft_recovering", "1 while this member recovers from a damaged log", Number(status.isRecovering));
+  gauge("kubun_raft_lost_entries", "Entries that this member has lost", status.lostEntries.get(status.memberId) ?? 0);
+  gauge("kubun_log_bytes", "Size of the Raft log", status.logBytes);
+  gauge("kubun_snapshot_bytes", "Size of the newest snapshot", status.snapshotBytes);
 }

@@ -1,5 +1,4 @@
-/** What this process uses, from `/proc/self/stat`, and as the metrics that all of Kubernetes' programs have. Pure. */
-import { type Family, formatFamily } from "./prometheus.ts";
+/** What a process uses, from `/proc/self/stat`. Pure. */
 
 export interface ProcessUsage {
   readonly cpuSeconds: number;
@@ -24,14 +23,3 @@ export function parseProcessUsage(text: string, bootedAtMs: number): ProcessUsag
 
 /** From `/proc/stat`. */
 export const parseBootTimeMs = (text: string): number => Number(/^btime (\d+)/m.exec(text)?.[1] ?? 0) * 1000;
-
-export function formatProcessMetrics(usage: ProcessUsage): string {
-  const one = (name: string, help: string, value: number, type: Family["type"] = "gauge"): string =>
-    formatFamily({ name: `process_${name}`, type, help }, [{ labels: "", value }]);
-  return [
-    one("cpu_seconds_total", "CPU time of the process", usage.cpuSeconds, "counter"),
-    one("resident_memory_bytes", "Memory of the process", usage.residentBytes),
-    one("virtual_memory_bytes", "Address space of the process", usage.virtualBytes),
-    one("start_time_seconds", "Start of the process, in seconds since 1970", usage.startedAtMs / 1000),
-  ].join("");
-}

@@ -1,6 +1,6 @@
 /** An open member: answers requests, applies committed entries, makes and installs snapshots, fails as a whole. */
 import { AssertionError, unreachable } from "#lib/base/index.ts";
-import type { LagHistogram } from "#lib/base/index.ts";
+import type { HistogramData } from "#lib/metrics/index.ts";
 import { isMembershipOf } from "#store/raft/index.ts";
 import type { Configuration, Loss, MemberId, Membership, SnapshotMeta } from "#store/raft/index.ts";
 import { Replica, StorageError, Store } from "#store/mvcc/index.ts";
@@ -206,7 +206,7 @@ export class EmbeddedMember implements Member {
     return this.#consensus.transferLeadership(to);
   }
 
-  consensusLag(): Promise<LagHistogram | undefined> {
+  consensusLag(): Promise<HistogramData | undefined> {
     return this.#consensus.loopLag();
   }
 

@@ -6,7 +6,8 @@
  * Every acknowledged write is in the logs of a quorum or in a snapshot. A restart loads the snapshot and applies the entries
  * after it. open-member.ts makes a member.
  */
-import type { LagHistogram, World } from "#lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
+import type { HistogramData } from "#lib/metrics/index.ts";
 import type { Configuration, FollowerStatus, MemberId, Membership } from "#store/raft/index.ts";
 import type { LeaseReader, Storage } from "#store/mvcc/index.ts";
 import type { CompactionPolicy } from "./compactor.ts";
@@ -79,7 +80,7 @@ export interface Member {
   /** Asks the leader. Rejects with StorageError `NotLeader` when none answers in time. */
   followers(): Promise<Followers>;
   /** Delays of the event loop that the consensus runs on; undefined when it is this one. */
-  consensusLag(): Promise<LagHistogram | undefined>;
+  consensusLag(): Promise<HistogramData | undefined>;
   /**
    * Finishes accepted proposals, transfers leadership, closes files and watches, and releases the directory.
    * Idempotent.

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { LoopLag } from "#lib/base/index.ts";
+import { LoopLag } from "#lib/metrics/index.ts";
 import { createFileDisk, FaultyDisk, openMember, startConsensusThread } from "#store/member/index.ts";
 import type { Disk, MemberOptions } from "#store/member/index.ts";
 import type { ConsensusHost } from "#store/member/consensus/consensus-host.ts";

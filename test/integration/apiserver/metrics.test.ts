@@ -59,3 +59,9 @@ test("/metrics/slis has the health checks", async () => {
     expect.objectContaining({ type: "counter", labels: { name: "ping", status: "success", type: "readyz" }, value: 2 }),
   );
 });
+
+test("caches report their bytes by their names", async () => {
+  await api.call("GET", configMaps, undefined, { user: { username: "jane", groups: [] } });
+  const caches = (await scrape()).get("kubun_cache_bytes") ?? [];
+  expect(caches.find(({ labels }) => labels["name"] === "rbac-rules")?.value).toBeGreaterThan(0);
+});

@@ -1,5 +1,5 @@
 /** `/healthz`, and what `/metrics/slis` tells about it. The checks succeed whenever the kubelet answers at all. */
-import { formatFamily, formatLabels } from "#lib/base/index.ts";
+import { formatFamily, formatLabels } from "#lib/metrics/index.ts";
 
 const names = ["ping", "log", "syncloop"] as const;
 

@@ -5,7 +5,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { CgroupResources, DiskUsage, NetworkUsage, ResourceUsage } from "#node/runtime/index.ts";
 import { findContainer } from "../pod/pod-spec.ts";
-import { type Family, formatFamily, formatLabels, joinLabels, type Value } from "#lib/base/index.ts";
+import { type Family, formatFamily, formatLabels, joinLabels, type Value } from "#lib/metrics/index.ts";
 import { containerCgroupOf, containerSizeOf } from "../resize/sizes.ts";
 import type { ContainerSample, NodeSample } from "./sampler.ts";
 

@@ -1,5 +1,5 @@
 /** `/metrics`: the kubelet about itself, under upstream's names. Pure. */
-import { type Family, formatFamily, formatLabels, formatProcessMetrics, type Value } from "#lib/base/index.ts";
+import { type Family, formatFamily, formatLabels, formatProcessMetrics, type Value } from "#lib/metrics/index.ts";
 import type { FileSystemUsage } from "./machine-usage.ts";
 import type { NodeSample } from "./sampler.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";

@@ -1,14 +1,14 @@
 /** Counts and times the calls of a runtime, under the names that upstream gives them. */
 import type { Runtime } from "#node/runtime/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import {
-  type Clock,
   type Family,
   formatFamily,
   formatHistograms,
   formatLabels,
   Histogram,
   type Value,
-} from "#lib/base/index.ts";
+} from "#lib/metrics/index.ts";
 
 const operations = {
   runSandbox: "run_podsandbox",

@@ -1,7 +1,7 @@
 /** `/metrics/probes`: how often the probes of each container succeeded and failed. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ProbeKind } from "../probes/probe-state.ts";
-import { formatFamily, formatLabels } from "#lib/base/index.ts";
+import { formatFamily, formatLabels } from "#lib/metrics/index.ts";
 
 export interface ProbeRun {
   readonly podUid: string;

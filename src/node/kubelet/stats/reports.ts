@@ -1,6 +1,7 @@
 /** What the kubelet tells about its node, its pods and itself: metrics and the Summary API. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { repeat } from "#lib/base/index.ts";
+import { formatCacheMetrics } from "#lib/metrics/index.ts";
 import { formatCadvisorMetrics } from "./cadvisor-metrics.ts";
 import { formatKubeletMetrics } from "./kubelet-metrics.ts";
 import type { MeasuredRuntime } from "./measured-runtime.ts";
@@ -46,7 +47,8 @@ export function createReports(options: ReportsOptions): Reports {
         const sample = await sampler.current();
         const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
         const own = formatKubeletMetrics({ nodeName, version, sandboxes, containers, sample });
-        return own + terminations.format() + measured.formatMetrics() + ((await options.moreMetrics?.()) ?? "");
+        const more = (await options.moreMetrics?.()) ?? "";
+        return own + terminations.format() + measured.formatMetrics() + formatCacheMetrics() + more;
       },
       cadvisor: async () => formatCadvisorMetrics(await sampler.current()),
       probes: async () => probes.format(options.pods()),

@@ -1,5 +1,5 @@
 /** `/metrics/resource`: CPU, memory and swap, as metrics-server reads them. Pure. */
-import { type Family, formatFamily, formatLabels, type Value } from "#lib/base/index.ts";
+import { type Family, formatFamily, formatLabels, type Value } from "#lib/metrics/index.ts";
 import type { ContainerSample, NodeSample, PodSample } from "./sampler.ts";
 
 const seconds = (ns: number): number => ns / 1e9;

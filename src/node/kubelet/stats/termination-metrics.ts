@@ -1,6 +1,6 @@
 /** How many containers have ended, by exit code and reason. Pure. */
 import type { PodStatus } from "#api/types/core.v1.ts";
-import { formatFamily, formatLabels } from "#lib/base/index.ts";
+import { formatLabels, Registry } from "#lib/metrics/index.ts";
 
 const types = {
   initContainerStatuses: "init_container",
@@ -9,8 +9,8 @@ const types = {
 } as const;
 
 export class TerminationCounts {
-  /** By labels. */
-  readonly #counts = new Map<string, number>();
+  readonly #registry = new Registry();
+  readonly #counts = this.#registry.counter("kubelet_terminated_containers_total", "Containers that have ended");
 
   /** Returns the function that gets each later status of one pod. The ends in `first` are those of an earlier kubelet. */
   follow(first: PodStatus = {}): (status: PodStatus) => void {
@@ -26,17 +26,13 @@ export class TerminationCounts {
     newEnds(first);
     return (status) => {
       for (const { type, exitCode, reason = "" } of newEnds(status)) {
-        const labels = formatLabels({ container_type: type, exit_code: String(exitCode), reason });
-        this.#counts.set(labels, (this.#counts.get(labels) ?? 0) + 1);
+        this.#counts.add(1, formatLabels({ container_type: type, exit_code: String(exitCode), reason }));
       }
     };
   }
 
   format(): string {
-    return formatFamily(
-      { name: "kubelet_terminated_containers_total", type: "counter", help: "Containers that have ended" },
-      [...this.#counts].map(([labels, value]) => ({ labels, value })),
-    );
+    return this.#registry.format();
   }
 }
 

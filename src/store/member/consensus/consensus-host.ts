@@ -2,7 +2,7 @@
  * The interface of the member to its consensus, which runs on this thread (local-consensus.ts) or on its own
  * (thread/thread-client.ts). Properties are as current as the last event; everything else is a message.
  */
-import type { LagHistogram } from "#lib/base/index.ts";
+import type { HistogramData } from "#lib/metrics/index.ts";
 import type {
   ChangeRefusal,
   Configuration,
@@ -94,7 +94,7 @@ export interface ConsensusHost {
   send(to: MemberId, message: MemberMessage): void;
 
   /** Delays of the event loop that the consensus runs on; undefined when it is this one. */
-  loopLag(): Promise<LagHistogram | undefined>;
+  loopLag(): Promise<HistogramData | undefined>;
 
   /** Stops at once and leaves the log as it is. Idempotent, also before `start`. */
   abandon(): Promise<void>;

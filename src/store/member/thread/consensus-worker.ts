@@ -1,5 +1,5 @@
 /** The thread of the consensus, with log and peers. consensus-thread.ts starts it and sends the setup. */
-import { LoopLag } from "#lib/base/index.ts";
+import { LoopLag } from "#lib/metrics/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupAnswer } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";

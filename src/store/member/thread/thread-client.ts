@@ -1,6 +1,6 @@
 /** The member's side of a consensus that runs on a thread of its own. */
 import { assert } from "#lib/base/index.ts";
-import type { LagHistogram } from "#lib/base/index.ts";
+import type { HistogramData } from "#lib/metrics/index.ts";
 import type {
   ChangeRefusal,
   Configuration,
@@ -145,8 +145,8 @@ export class ThreadClient implements ConsensusHost {
     this.#post({ type: "reload", tls });
   }
 
-  async loopLag(): Promise<LagHistogram | undefined> {
-    return (await this.#calls.call({ type: "lag" })) as LagHistogram;
+  async loopLag(): Promise<HistogramData | undefined> {
+    return (await this.#calls.call({ type: "lag" })) as HistogramData;
   }
 
   async abandon(): Promise<void> {

@@ -2,7 +2,8 @@
  * The consensus' side of a consensus that runs on a thread of its own. Events are sent together, once per turn of the
  * event loop.
  */
-import type { Cancel, Clock, LoopLag } from "#lib/base/index.ts";
+import type { Cancel, Clock } from "#lib/base/index.ts";
+import type { LoopLag } from "#lib/metrics/index.ts";
 import type { Configuration, FollowerStatus } from "#store/raft/index.ts";
 import type { ConsensusHost, ConsensusHostEvents } from "../consensus/consensus-host.ts";
 import type { PeerTls } from "../peers/peer-link.ts";

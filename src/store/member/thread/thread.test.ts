@@ -89,7 +89,7 @@ test("the delays of the thread's event loop are reported", async () => {
   let lag = await thread.loopLag();
   while (lag!.count < 2) lag = await thread.loopLag();
   expect(lag!.buckets.at(-1)).toBeLessThanOrEqual(lag!.count);
-  expect(lag!.sumSeconds).toBeGreaterThanOrEqual(0);
+  expect(lag!.sum).toBeGreaterThanOrEqual(0);
   await thread.abandon();
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createFakeWorld } from "./fake-world.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { lagBoundsSeconds, LoopLag } from "./loop-lag.ts";
 
 test("what a timer is late by falls into all buckets that are not below it", async () => {
@@ -15,8 +15,8 @@ test("what a timer is late by falls into all buckets that are not below it", asy
   heldUpMs = 0;
   await world.advance(230);
   lag.stop();
-  const { buckets, count, sumSeconds, maxSeconds } = lag.histogram();
-  expect({ count, sumSeconds, maxSeconds }).toEqual({ count: 2, sumSeconds: 0.03, maxSeconds: 0.03 });
+  const { buckets, count, sum } = lag.histogram();
+  expect({ count, sum }).toEqual({ count: 2, sum: 0.03 });
   expect(buckets).toEqual(lagBoundsSeconds.map((bound) => (bound < 0.03 ? 1 : 2)));
   expect(world.pendingTimers).toBe(0);
 });

@@ -24,7 +24,7 @@ export function formatFamily({ name, type, help }: Family, values: readonly Valu
   return text;
 }
 
-export const formatValue = (name: string, { labels, value, atMs }: Value): string =>
+const formatValue = (name: string, { labels, value, atMs }: Value): string =>
   `${name}${labels === "" ? "" : `{${labels}}`} ${value}${atMs === undefined ? "" : ` ${atMs}`}\n`;
 
 export function formatLabels(labels: Readonly<Record<string, string>>): string {
@@ -35,31 +35,22 @@ export function formatLabels(labels: Readonly<Record<string, string>>): string {
 
 export const joinLabels = (...labels: readonly string[]): string => labels.filter((each) => each !== "").join(",");
 
-export class Histogram {
+/** Plain data, so that it can be sent to another thread. */
+export interface HistogramData {
+  /** In rising order. */
   readonly bounds: readonly number[];
   /** How many values were at most each bound. */
-  readonly buckets: number[];
-  count = 0;
-  sum = 0;
-
-  /** `bounds`: in rising order. */
-  constructor(bounds: readonly number[]) {
-    this.bounds = bounds;
-    this.buckets = bounds.map(() => 0);
-  }
-
-  add(value: number): void {
-    this.count++;
-    this.sum += value;
-    for (let index = this.bounds.length - 1; index >= 0 && value <= this.bounds[index]!; index--)
-      this.buckets[index]!++;
-  }
+  readonly buckets: readonly number[];
+  readonly count: number;
+  readonly sum: number;
 }
 
+/** A family without series is left out. */
 export function formatHistograms(
   { name, help }: Family,
-  series: readonly { readonly labels: string; readonly histogram: Histogram }[],
+  series: readonly { readonly labels: string; readonly histogram: HistogramData }[],
 ): string {
+  if (series.length === 0) return "";
   let text = `# HELP ${name} ${help}\n# TYPE ${name} histogram\n`;
   for (const { labels, histogram } of series) {
     const { bounds, buckets, count, sum } = histogram;

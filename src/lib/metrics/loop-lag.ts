@@ -1,0 +1,39 @@
+/**
+ * Measures how late the event loop runs its timers. A loop that is blocked for longer than the interval counts as late
+ * once, by the time for which it was blocked.
+ */
+import type { Cancel, Clock } from "#lib/base/index.ts";
+import { Histogram } from "./registry.ts";
+import type { HistogramData } from "./text-format.ts";
+
+export const lagBoundsSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
+
+/** Short enough to detect delays of heartbeats, long enough to cost nothing when idle. */
+const everyMs = 200;
+
+export class LoopLag {
+  readonly #clock: Clock;
+  readonly #seconds = new Histogram(lagBoundsSeconds);
+  #cancel: Cancel | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  start(): void {
+    const due = this.#clock.monotonicMs() + everyMs;
+    this.#cancel = this.#clock.after(everyMs, () => {
+      this.#seconds.add(Math.max(0, this.#clock.monotonicMs() - due) / 1_000);
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  /** A copy, in seconds. */
+  histogram(): HistogramData {
+    return structuredClone(this.#seconds);
+  }
+}

@@ -1,0 +1,24 @@
+/** The metrics that each process has about itself. */
+import type { ProcessUsage } from "#lib/base/index.ts";
+import { cacheBytesByName } from "#lib/cache/index.ts";
+import { Registry } from "./registry.ts";
+import { formatLabels } from "./text-format.ts";
+
+/** The names are those of all of Kubernetes' programs. */
+export function formatProcessMetrics(usage: ProcessUsage): string {
+  const registry = new Registry();
+  registry.counter("process_cpu_seconds_total", "CPU time of the process").set(usage.cpuSeconds);
+  registry.gauge("process_resident_memory_bytes", "Memory of the process").set(usage.residentBytes);
+  registry.gauge("process_virtual_memory_bytes", "Address space of the process").set(usage.virtualBytes);
+  registry
+    .gauge("process_start_time_seconds", "Start of the process, in seconds since 1970")
+    .set(usage.startedAtMs / 1000);
+  return registry.format();
+}
+
+export function formatCacheMetrics(): string {
+  const registry = new Registry();
+  const gauge = registry.gauge("kubun_cache_bytes", "Estimated memory of the entries of a cache");
+  for (const [name, bytes] of cacheBytesByName()) gauge.set(bytes, formatLabels({ name }));
+  return registry.format();
+}

@@ -1,0 +1,95 @@
+/**
+ * Families of metrics with their series. A registry lives as long as what it counts. Values that are read from some
+ * state go into a registry that is made for one scrape. Pure.
+ */
+import { assert } from "#lib/base/index.ts";
+import { type Family, formatFamily, formatHistograms, type HistogramData } from "./text-format.ts";
+
+export class Registry {
+  readonly #families = new Map<string, { format(): string }>();
+
+  /** For a value that only rises while the process runs. */
+  counter(name: string, help: string): NumberFamily {
+    return this.#register(name, new NumberFamily({ name, type: "counter", help }));
+  }
+
+  gauge(name: string, help: string): NumberFamily {
+    return this.#register(name, new NumberFamily({ name, type: "gauge", help }));
+  }
+
+  histogram<Data extends HistogramData = Histogram>(name: string, help: string): HistogramFamily<Data> {
+    return this.#register(name, new HistogramFamily<Data>({ name, type: "histogram", help }));
+  }
+
+  /** Prometheus' text format, in the order of registration. Families without series are left out. */
+  format(): string {
+    return Array.from(this.#families.values(), (family) => family.format()).join("");
+  }
+
+  #register<T extends { format(): string }>(name: string, family: T): T {
+    assert(!this.#families.has(name), `the metric ${name} is registered twice`);
+    this.#families.set(name, family);
+    return family;
+  }
+}
+
+/** A counter or a gauge. `labels` is a result of `formatLabels`. The owner bounds the number of different labels. */
+class NumberFamily {
+  readonly #family: Family;
+  readonly #values = new Map<string, number>();
+
+  constructor(family: Family) {
+    this.#family = family;
+  }
+
+  add(amount: number, labels = ""): void {
+    this.#values.set(labels, (this.#values.get(labels) ?? 0) + amount);
+  }
+
+  set(value: number, labels = ""): void {
+    this.#values.set(labels, value);
+  }
+
+  format(): string {
+    return formatFamily(
+      this.#family,
+      Array.from(this.#values, ([labels, value]) => ({ labels, value })),
+    );
+  }
+}
+
+class HistogramFamily<Data extends HistogramData> {
+  readonly #family: Family;
+  /** By the result of `formatLabels`. The owner adds the series, and bounds their number. */
+  readonly series = new Map<string, Data>();
+
+  constructor(family: Family) {
+    this.#family = family;
+  }
+
+  format(): string {
+    return formatHistograms(
+      this.#family,
+      Array.from(this.series, ([labels, histogram]) => ({ labels, histogram })),
+    );
+  }
+}
+
+export class Histogram implements HistogramData {
+  readonly bounds: readonly number[];
+  readonly buckets: number[];
+  count = 0;
+  sum = 0;
+
+  constructor(bounds: readonly number[]) {
+    this.bounds = bounds;
+    this.buckets = bounds.map(() => 0);
+  }
+
+  add(value: number): void {
+    this.count++;
+    this.sum += value;
+    for (let index = this.bounds.length - 1; index >= 0 && value <= this.bounds[index]!; index--)
+      this.buckets[index]!++;
+  }
+}
