@@ -6,3 +6,5 @@ export function bringLoopbackUp(): void {
   const loopback = route.link("lo");
   if (loopback) route.setUp(loopback.index);
 }
+
+if (import.meta.main) bringLoopbackUp();

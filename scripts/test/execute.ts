@@ -1,7 +1,7 @@
 /** Does the work of one job. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { cachedTool } from "../tools.ts";
 import { type Download, downloads } from "./downloads.ts";
@@ -96,7 +96,7 @@ async function spawn(command: readonly string[], env: Readonly<Record<string, st
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
-    env: { ...process.env, FORCE_COLOR: "0", ...env },
+    env: { ...process.env, PATH: `${resolve("node_modules/.bin")}:${process.env.PATH}`, FORCE_COLOR: "0", ...env },
     timeout: jobMsMax,
     killSignal: "SIGKILL",
   });

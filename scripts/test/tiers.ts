@@ -39,7 +39,7 @@ export const table: readonly Row[] = [
   ["test/e2e/docker", "full", "binary", "docker"],
   ["test/e2e/etcd", "full", "binary", "etcd", "etcdctl"],
   ["test/e2e/registry", "full", "binary", "registry"],
-  ["test/e2e/{nodes,workload,kubectl,pods,services,ingress,crash}", "default", "binary"],
+  ["test/e2e/{nodes,workload,kubectl,pods,services,ingress}", "default", "binary"],
   ["test/{e2e,attack/agent}/**/*", "full", "binary"],
 
   // Tests that use the kernel as root.

@@ -1,6 +1,5 @@
 /** What all end-to-end tests need: clusters in the network namespace of this process, and requests to them. */
 import { existsSync } from "node:fs";
-import { bringLoopbackUp } from "#scripts/loopback.ts";
 import { agentPath, kubectlPath } from "../support/cluster.ts";
 import { noRoot } from "../support/skip.ts";
 
@@ -8,7 +7,6 @@ export { agentPath, Cluster, kubectlPath, run } from "../support/cluster.ts";
 
 /** The reason why end-to-end tests cannot run here, or undefined. */
 export const obstacle: string | undefined = findObstacle();
-if (obstacle === undefined) bringLoopbackUp();
 
 function findObstacle(): string | undefined {
   if (noRoot) return noRoot;

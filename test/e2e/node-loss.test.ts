@@ -83,6 +83,7 @@ describe.skipIf(cannotRun(obstacle))("three machines", () => {
           return other?.ip !== undefined;
         },
         60_000,
+        20,
       );
     } finally {
       machine.setConnected(true);

@@ -1,26 +1,32 @@
 /**
  * Polls `probe` until its result is neither false nor undefined, and returns it. Errors of `probe` count as not yet.
- * Rejects with `what` and the last error after the time limit.
+ * Rejects with `what` and the last error after the time limit. Without `pollMs`, the pauses grow while a costly probe
+ * keeps failing.
  */
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined | false>,
   timeoutMs = 60_000,
-  pollMs = 20,
+  pollMs?: number,
 ): Promise<T> {
-  const endMs = performance.now() + timeoutMs;
+  const startMs = performance.now();
+  const endMs = startMs + timeoutMs;
   let last: unknown;
   while (performance.now() < endMs) {
+    const probeStartMs = performance.now();
     try {
       const value = await probe();
       if (value !== undefined && value !== false) return value;
     } catch (error) {
       last = error;
     }
-    await Bun.sleep(pollMs);
+    await Bun.sleep(pollMs ?? pauseMs(performance.now() - startMs, performance.now() - probeStartMs));
   }
   throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last });
 }
+
+/** A probe that starts a program, such as kubectl, must not take the processor from the work that it waits for. */
+const pauseMs = (waitedMs: number, probeMs: number): number => Math.max(20, Math.min(waitedMs / 4, 4 * probeMs, 1_000));
 
 /** Resolves when `condition` is true, for conditions that take milliseconds. */
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
