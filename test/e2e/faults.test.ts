@@ -98,7 +98,7 @@ describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
   let pod: Loose;
 
   beforeAll(async () => {
-    cluster = new Cluster();
+    cluster = new Cluster(["--max-container-restart-period", "1s"]);
     await cluster.start();
     await importBusybox(cluster);
     await node.ask(cluster, "POST", deployments, web(2));

@@ -89,6 +89,12 @@ const node = {
     default: "110",
     read: read.integer(1, 100_000),
   },
+  restartDelayMsMax: {
+    flag: "--max-container-restart-period <time>",
+    description: "longest delay before a container that has ended starts again, from 1s to 5m",
+    default: "5m",
+    read: read.duration(1_000, 300_000),
+  },
   seccompDefault: {
     flag: "--seccomp-default <bool>",
     description: "containers without a seccomp profile get RuntimeDefault",

@@ -20,6 +20,7 @@ export interface KubeletPolicies {
   readonly imageGarbageCollection: ImagePolicy;
   /** Undefined: the kubelet's default. */
   readonly podPidsLimit: number | undefined;
+  readonly restartDelayMsMax: number;
   readonly manifestDirectory: string | undefined;
   readonly shutdownPeriods: readonly ShutdownPeriod[];
 }
@@ -46,6 +47,7 @@ export function kubeletPolicies(values: FlagValues): KubeletPolicies {
       minimumAgeMs: values.imageAgeMinMs,
     },
     podPidsLimit: podMaxPids > 0 ? podMaxPids : undefined,
+    restartDelayMsMax: values.restartDelayMsMax,
     manifestDirectory: values.manifestDirectory,
     shutdownPeriods: shutdownPeriods(values),
   };

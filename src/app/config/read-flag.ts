@@ -119,9 +119,10 @@ export const portRange: Read<{ readonly first: number; readonly last: number }> 
 };
 
 /** Milliseconds. */
-export function duration(minMs: number): Read<number> {
+export function duration(minMs: number, maxMs = Infinity): Read<number> {
   return (value, flag) => {
     const ms = parseDuration(value);
+    if (ms !== undefined && ms > maxMs) throw new ConfigError(`${flag} must be at most ${maxMs / 1000}s`);
     if (ms !== undefined && ms >= minMs) return ms;
     const least = minMs === 0 ? "" : ` of at least ${minMs / 1000}s`;
     throw new ConfigError(`${flag} ${JSON.stringify(value)}: a time${least}, such as 5m or 72h, is needed`);

@@ -68,6 +68,8 @@ export interface KubeletOptions {
   readonly seccompDefault?: boolean;
   /** Most processes and threads of a pod. Default: half of what the machine allows. */
   readonly podPidsLimit?: number | undefined;
+  /** The longest delay before the restart of a container. Default: 5 minutes. */
+  readonly restartDelayMsMax?: number | undefined;
   /** Default: as `defaultEviction`. */
   readonly eviction?: EvictionPolicy;
   readonly imageGarbageCollection?: ImagePolicy;
@@ -445,6 +447,7 @@ function createParts(options: KubeletOptions) {
     admitToNetwork: options.admitToNetwork ?? (() => Promise.resolve(undefined)),
     machineDns: () => hostInfo!.dns,
     pidsLimit: () => hostInfo!.podPidsLimit,
+    restartDelayMsMax: options.restartDelayMsMax,
     pressure: () => eviction.conditions,
     extendFence: (pod, sandboxId) => fences.extend(pod, sandboxId),
   });

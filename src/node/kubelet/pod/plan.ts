@@ -53,6 +53,8 @@ export interface PodView {
   readonly volumes: VolumesState;
   /** When a sandbox that could not be created is tried again. */
   readonly sandboxRetryAtMs: number;
+  /** The longest delay before the restart of a container. Default: 5 minutes. */
+  readonly restartDelayMsMax?: number | undefined;
   /** By container name. */
   readonly lastStarts: ReadonlyMap<string, LastStart>;
   readonly probes: (containerId: string) => ProbeResult;
@@ -404,7 +406,7 @@ function planRestart(
   // The delay is for a container that would only fail in the same way again.
   const isReplaced = isChanged(container, latest) || view.replaced.get(latest.id) === "Resized";
   if (isReplaced) return nextBackoff(undefined, latest.finishedAtMs);
-  const decision = decideRestart(latest, previous, view.nowMs);
+  const decision = decideRestart(latest, previous, view.nowMs, view.restartDelayMsMax);
   if (decision.type === "restart") return decision.backoff;
   const delay = formatGoDuration(decision.delayMs);
   const message = `back-off ${delay} restarting failed container=${container.name} pod=${describePod(view.pod)}`;

@@ -54,6 +54,8 @@ export interface PodWorkerOptions {
   readonly startContainer: ContainerStarter;
   readonly admitToNetwork: AdmitToNetwork;
   readonly names: ClusterNames;
+  /** The longest delay before the restart of a container. Default: 5 minutes. */
+  readonly restartDelayMsMax?: number | undefined;
   readonly machineDns: () => DnsConfig;
   /** Undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
   readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
@@ -305,6 +307,7 @@ export class PodWorker {
     const { sandboxes, containers } = found;
     return {
       nowMs: this.#options.world.clock.now(),
+      restartDelayMsMax: this.#options.restartDelayMsMax,
       pod: this.#pod,
       isFinished: this.#isFinished,
       termination: this.#termination,

@@ -35,3 +35,9 @@ test("a container that ran for more than 10 minutes is restarted at once", () =>
 test("after a restart of the kubelet the attempts tell the delay", () => {
   expect(delays(2, 1000, 4)).toEqual([80, 160]);
 });
+
+test("a maximum shortens the delay, also below the first one", () => {
+  const run = { attempt: 3, startedAtMs: 0, finishedAtMs: 1_000 };
+  expect(decideRestart(run, undefined, 1_000, 2_000)).toEqual({ type: "wait", delayMs: 2_000, untilMs: 3_000 });
+  expect(decideRestart(run, undefined, 3_000, 2_000).type).toBe("restart");
+});

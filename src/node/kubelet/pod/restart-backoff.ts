@@ -39,9 +39,18 @@ export type RestartDecision =
   /** `backoff` is in force from the next run on. */
   | { readonly type: "restart"; readonly backoff: Backoff };
 
-/** Whether a container is started again now. `backoff` is what its last start left; a restarted kubelet has none. */
-export function decideRestart(run: EndedRun, backoff: Backoff | undefined, nowMs: number): RestartDecision {
-  const inForce = backoff ?? backoffFromAttempts(run);
+/**
+ * Whether a container is started again now. `backoff` is what its last start left; a restarted kubelet has none.
+ * `delayMsMax` shortens all longer delays (KEP-5593).
+ */
+export function decideRestart(
+  run: EndedRun,
+  backoff: Backoff | undefined,
+  nowMs: number,
+  delayMsMax = maxMs,
+): RestartDecision {
+  const known = backoff ?? backoffFromAttempts(run);
+  const inForce = known && { ...known, delayMs: Math.min(known.delayMs, delayMsMax) };
   const remainingMs = remainingDelay(inForce, run.finishedAtMs, nowMs);
   if (remainingMs === undefined) return { type: "restart", backoff: nextBackoff(inForce, run.finishedAtMs) };
   return { type: "wait", delayMs: inForce!.delayMs, untilMs: nowMs + remainingMs };
