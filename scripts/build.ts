@@ -43,7 +43,7 @@ async function compile(path: string, flags: readonly string[]): Promise<void> {
     // Each thread needs its own entry file, see startThread.
     "src/store/member/thread/consensus-worker.ts",
     "src/store/history/archive/worker.ts",
-    "src/apiserver/large/helper-worker.ts",
+    "src/apiserver/offload/worker.ts",
   ]);
   const megabytes = (statSync(path).size / 1e6).toFixed(1);
   console.log(`${path}: ${megabytes} MB in ${((performance.now() - started) / 1000).toFixed(1)} s`);

@@ -52,7 +52,7 @@ export function chain(options: ChainOptions): readonly Link[] {
     options.audit.auditRequest,
     impersonateUser(options.authorizer),
     takeSeat(options),
-    takeTurn,
+    spreadOverTurns,
     compressLarge(options.limits),
     authorizeRequest(options.authorizer),
   ];
@@ -231,9 +231,9 @@ const takeSeat =
  * Requests that arrive together are served in several turns of the event loop. Health checks never wait, nor do clients
  * in this process.
  */
-const takeTurn: Link = (context, next) => {
+const spreadOverTurns: Link = (context, next) => {
   const isWaiting = context.info.type === "resource" && !acceptsLocalObjects(context.request);
-  const waiting = isWaiting ? context.large.begin() : undefined;
+  const waiting = isWaiting ? context.eventLoop.begin() : undefined;
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
 };
 

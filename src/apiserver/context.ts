@@ -3,10 +3,11 @@ import { concatBytes, type World } from "#lib/base/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { AuditRecord } from "./audit/record.ts";
-import type { LargeObjects } from "./large/large-objects.ts";
+import type { Offloader } from "./offload/offloader.ts";
 import type { Limits } from "./limits.ts";
 import type { RequestInfo } from "./request-info.ts";
 import type { CertificateUser, Tunnel, UserInfo } from "./types.ts";
+import type { EventLoop } from "./event-loop.ts";
 
 export interface RequestContext {
   readonly request: Request;
@@ -33,7 +34,8 @@ export interface RequestContext {
   readonly warnings: string[];
   readonly bodyBytesMax: number;
   readonly size: BodySize;
-  readonly large: LargeObjects;
+  readonly eventLoop: EventLoop;
+  readonly offloader: Offloader;
   /** Set for an item of a batch, which has no connection of its own. */
   readonly item?: BatchItem;
   /** Set by a handler that responds before its work is done. The request keeps its seat until then. */
@@ -64,6 +66,9 @@ export interface ItemAnswer {
   document(): object;
 }
 
+/** A request with a body of this size yields to the event loop before it works on the body. */
+const yieldingBytesMin = 16 * 1024;
+
 const noParameters: Pick<URLSearchParams, "get" | "getAll" | "has"> = new URLSearchParams();
 
 /** The query parameters. Most writes have none, and then no URLSearchParams is created. */
@@ -73,8 +78,15 @@ export function parametersOf({ url }: RequestContext): typeof noParameters {
 
 export type Handler = (context: RequestContext) => Promise<Response>;
 
+interface ContextParts {
+  readonly world: World;
+  readonly limits: Limits;
+  readonly eventLoop: EventLoop;
+  readonly offloader: Offloader;
+}
+
 export function createContext(
-  { world, limits, large }: { readonly world: World; readonly limits: Limits; readonly large: LargeObjects },
+  { world, limits, eventLoop, offloader }: ContextParts,
   request: Request,
   of: {
     readonly user: CertificateUser | undefined;
@@ -102,7 +114,8 @@ export function createContext(
     warnings: [],
     bodyBytesMax: limits.bodyBytesMax,
     size: { bytes: 0 },
-    large,
+    eventLoop,
+    offloader,
     tunnel: undefined,
   };
 }
@@ -126,7 +139,7 @@ export function addWarning(context: RequestContext, text: string): void {
 export async function readBody(context: RequestContext): Promise<Uint8Array> {
   const bytes = await readBytes(context);
   context.size.bytes = bytes.length;
-  if (context.large.takesTurns(bytes.length)) await context.large.turn();
+  if (bytes.length >= yieldingBytesMin) await context.eventLoop.yield();
   return bytes;
 }
 

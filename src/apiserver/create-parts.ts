@@ -22,7 +22,7 @@ import { createTokenSignature } from "./authn/token-signature.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
 import { MessageCache } from "./handlers/response/message-cache.ts";
 import { unstoredResources } from "./handlers/unstored-kinds.ts";
-import { LargeObjects } from "./large/large-objects.ts";
+import { Offloader } from "./offload/offloader.ts";
 import { defaultLimits } from "./limits.ts";
 import { Metrics } from "./metrics.ts";
 import type { ApiServerOptions } from "./options.ts";
@@ -46,6 +46,7 @@ import { TemplateCache } from "./registry/shortcuts/template-cache.ts";
 import { Versions } from "./registry/versions.ts";
 import { kubeletReader } from "./resource-metrics/kubelet-reader.ts";
 import { UsageReader } from "./resource-metrics/usage-reader.ts";
+import { EventLoop } from "./event-loop.ts";
 
 const defaultTolerationSeconds = 5;
 
@@ -87,6 +88,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
   });
 
   const staticFolders = new StaticFolders(world);
+  const eventLoop = new EventLoop(world.clock);
   const pluginContext = createPluginContext({
     world,
     versions,
@@ -101,14 +103,14 @@ export function createParts(options: ApiServerOptions): ServerParts {
       const found = await registry.find(definition, key);
       return found && registry.decode(definition, found);
     },
-    turn: () => large.turn(),
+    yieldToEventLoop: () => eventLoop.yield(),
     defaultTolerationSeconds: options.defaultTolerationSeconds ?? defaultTolerationSeconds,
     externalIpRanges: options.externalIpRanges,
   });
   const admission = new AdmissionChain(allPlugins(pluginContext));
   const fieldOwners = new FieldOwners(versions, options.fieldTracking ?? "all");
-  const { helper, largeBytesMin } = options;
-  const large = new LargeObjects({ clock: world.clock, versions, fieldOwners, helper, largeBytesMin });
+  const { workerThread, largeBytesMin } = options;
+  const offloader = new Offloader({ eventLoop, versions, fieldOwners, workerThread, largeBytesMin });
   const quota = new QuotaLedger(storage, objects.resource({ group: "", resource: "resourcequotas" }));
   const lifecycles = lifecycleRules(options, cache, objects);
   const registry: Registry = new Registry({
@@ -119,7 +121,8 @@ export function createParts(options: ApiServerOptions): ServerParts {
     fieldOwners,
     quota,
     lifecycles,
-    large,
+    eventLoop,
+    offloader,
   });
 
   const objectChanges = objects.changes(reuseDependencies);
@@ -145,7 +148,8 @@ export function createParts(options: ApiServerOptions): ServerParts {
     webhooks,
     backends,
     transport,
-    large,
+    eventLoop,
+    offloader,
     staticFolders,
     messages: new MessageCache(world.clock),
     components: options.components ?? [],

@@ -1,7 +1,7 @@
 export { type AuditSettings, openAuditLog } from "./audit/open.ts";
 export { policyKind as auditPolicyKind } from "./audit/policy.ts";
 export { createKubeletConnector, type KubeletConnectorOptions } from "./outbound/kubelet-connector.ts";
-export { createHelper } from "./large/helper-thread.ts";
+export { createWorkerThread } from "./offload/worker-thread.ts";
 export { listen, type Listener, type ListenOptions } from "./listener/listen.ts";
 export type { Limits } from "./limits.ts";
 export type { ApiServerOptions } from "./options.ts";

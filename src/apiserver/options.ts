@@ -8,7 +8,7 @@ import type { AuditLog } from "./audit/audit-log.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { HealthCheck } from "./discovery/health.ts";
 import type { Transport } from "./outbound/http-transport.ts";
-import type { Helper } from "./large/large-objects.ts";
+import type { TaskRunner } from "./offload/offloader.ts";
 import type { Limits } from "./limits.ts";
 import type { FieldTracking } from "./registry/field-owners.ts";
 import type { Sites } from "./sites.ts";
@@ -82,8 +82,8 @@ export interface ApiServerOptions {
   readonly fieldTracking?: FieldTracking;
   /** Whether pods of one template are copied from the first of them. Default true; false creates each step by step. */
   readonly templateCache?: boolean;
-  /** A thread for the work on large objects. Without it, this thread does everything, in turns with other requests. */
-  readonly helper?: Helper;
+  /** A thread for the work on large objects. Without it, this thread does everything, and yields between the parts. */
+  readonly workerThread?: TaskRunner;
   /** The size from which on objects are large. Tests lower it. */
   readonly largeBytesMin?: number;
   /** Tests shrink these; production takes the defaults of `limits.ts`. */

@@ -82,7 +82,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       parts.access.close();
       parts.staticFolders.close();
       parts.cache.close();
-      parts.large.close();
+      parts.offloader.close();
       parts.messages.clear();
     },
   };

@@ -1,6 +1,6 @@
 /** An API server in this process with several tenants, and the roles, flags and audit log of a default cluster. */
 import { expect } from "bun:test";
-import { type ApiServerOptions, createHelper, type UserInfo } from "#apiserver/index.ts";
+import { type ApiServerOptions, createWorkerThread, type UserInfo } from "#apiserver/index.ts";
 import { configMap, mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { type LoggedEvent, startAudited } from "../integration/apiserver/audit-harness.ts";
 import type { Answer, TestServer } from "../integration/apiserver/harness.ts";
@@ -47,7 +47,7 @@ export interface AttackedServer extends TestServer {
 
 export async function startAttacked(overrides: Partial<ApiServerOptions> = {}): Promise<AttackedServer> {
   const api = await startAudited(undefined, {
-    helper: createHelper({ fieldTracking: "all" }),
+    workerThread: createWorkerThread({ fieldTracking: "all" }),
     externalIpRanges: [],
     transport: nowhere,
     ...overrides,

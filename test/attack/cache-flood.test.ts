@@ -1,7 +1,7 @@
 /** A client without credentials chooses the keys of the authorizer's caches: the namespace, the resource and the path. */
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
-import { startServer } from "#test/integration/apiserver/harness.ts";
+import { startServer } from "../integration/apiserver/harness.ts";
 
 const letters = "x".repeat(50_000);
 /** Together, their paths have 90 MB. */

@@ -17,7 +17,7 @@ export interface PluginContextOptions {
   readonly objects: CachedObjects;
   /** A copy from the store. */
   readonly findStored: (definition: ResourceDefinition, key: ObjectKey) => Promise<KubeObject | undefined>;
-  readonly turn: () => Promise<void>;
+  readonly yieldToEventLoop: () => Promise<void>;
   readonly authorizer: Authorizer;
   readonly roles: RbacIndex;
   readonly webhooks: WebhookClient;
@@ -35,14 +35,14 @@ const accountTriesMax = 20;
 const accountIntervalMs = 100;
 
 export function createPluginContext(options: PluginContextOptions): PluginContext {
-  const { world, versions, objects, findStored, turn, authorizer, roles, webhooks, metrics } = options;
+  const { world, versions, objects, findStored, yieldToEventLoop, authorizer, roles, webhooks, metrics } = options;
   const find = async (of: typeof namespaces, key: ObjectKey): Promise<DeepReadonly<KubeObject> | undefined> => {
     const cached = objects.get(of, key);
     const definition = cached === undefined ? objects.definition(of) : undefined;
     return definition === undefined ? cached : findStored(definition, key);
   };
   return {
-    turn,
+    yieldToEventLoop,
     namespace: (name) => find(namespaces, { namespace: "", name }),
     async serviceAccount(namespace, name) {
       const key = { namespace, name };

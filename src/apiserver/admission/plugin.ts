@@ -110,8 +110,8 @@ export interface PluginContext {
   /** Undefined when there is no such role. */
   rulesOfRole(ref: { kind: string; namespace: string; name: string }): readonly PolicyRule[] | undefined;
   uuid(): string;
-  /** Resolves after other requests had their turn. */
-  turn(): Promise<void>;
+  /** Resolves in a later turn of the event loop, so that other requests are served. */
+  yieldToEventLoop(): Promise<void>;
   readonly defaultTolerationSeconds: number;
   readonly externalIpRanges: readonly Cidr[] | undefined;
   readonly staticFolders: { follow(folder: StaticFolder): Promise<void> };

@@ -12,7 +12,7 @@ import {
   type ResourceDefinition,
   type Selector,
 } from "#api/index.ts";
-import type { Pause } from "../large/turns.ts";
+import type { Pause } from "../event-loop.ts";
 import { objectKey, resourcePrefix } from "../registry/keys.ts";
 import type { Versions } from "../registry/versions.ts";
 import { selectableOf, type CacheEntry } from "./entry.ts";

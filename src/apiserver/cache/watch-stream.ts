@@ -12,7 +12,7 @@ import type { Status } from "#api/types/meta.v1.ts";
 import { CacheEntry, type CacheEvent, type Encoded, type EventEncoder } from "./entry.ts";
 import type { CacheWatcher, ResourceCache } from "./resource-cache.ts";
 import type { Trigger } from "./field-index.ts";
-import type { Pause } from "../large/turns.ts";
+import type { Pause } from "../event-loop.ts";
 import type { Selection } from "./selection.ts";
 
 export interface WatchEncoders {

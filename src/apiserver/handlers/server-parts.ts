@@ -21,9 +21,10 @@ import type { Registry } from "../registry/registry.ts";
 import type { Versions } from "../registry/versions.ts";
 import type { UsageReader } from "../resource-metrics/usage-reader.ts";
 import type { KubeletConnector } from "../types.ts";
-import type { LargeObjects } from "../large/large-objects.ts";
+import type { Offloader } from "../offload/offloader.ts";
 import type { Limits } from "../limits.ts";
 import type { MessageCache } from "./response/message-cache.ts";
+import type { EventLoop } from "../event-loop.ts";
 
 export interface ServerParts {
   readonly world: World;
@@ -51,7 +52,8 @@ export interface ServerParts {
   readonly backends: Backends;
   readonly transport: Transport;
   readonly admission: AdmissionChain;
-  readonly large: LargeObjects;
+  readonly eventLoop: EventLoop;
+  readonly offloader: Offloader;
   readonly disruptionBudgets: DisruptionBudgets;
   /** Undefined if it is switched off. */
   readonly templateCache: TemplateCache | undefined;

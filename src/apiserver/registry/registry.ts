@@ -21,7 +21,7 @@ import type { LeaderKey } from "#store/mvcc/index.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
 import type { AdmissionOperation, AdmissionRequest, ClientRequest } from "../admission/plugin.ts";
 import type { UserInfo } from "../types.ts";
-import type { LargeObjects } from "../large/large-objects.ts";
+import type { Offloader } from "../offload/offloader.ts";
 import type { FieldOwners } from "./field-owners.ts";
 import { generateName } from "./generate-name.ts";
 import { resourceName, type ObjectKey } from "./keys.ts";
@@ -45,12 +45,14 @@ import {
   prepareUpdate,
   type UpdateStrategy,
 } from "./update-strategy.ts";
+import type { EventLoop } from "../event-loop.ts";
 
 export interface RegistryOptions extends ObjectStoreOptions {
   readonly world: World;
   readonly admission: AdmissionChain;
   readonly fieldOwners: FieldOwners;
-  readonly large: LargeObjects;
+  readonly eventLoop: EventLoop;
+  readonly offloader: Offloader;
 }
 
 export interface WriteRequest extends StoreWrite {
@@ -82,14 +84,16 @@ export class Registry extends ObjectStore {
   readonly #world: World;
   readonly #admission: AdmissionChain;
   readonly #fieldOwners: FieldOwners;
-  readonly #large: LargeObjects;
+  readonly #eventLoop: EventLoop;
+  readonly #offloader: Offloader;
 
   constructor(options: RegistryOptions) {
     super(options);
     this.#world = options.world;
     this.#admission = options.admission;
     this.#fieldOwners = options.fieldOwners;
-    this.#large = options.large;
+    this.#eventLoop = options.eventLoop;
+    this.#offloader = options.offloader;
   }
 
   async create(definition: ResourceDefinition, object: KubeObject, request: WriteRequest): Promise<StoredObject> {
@@ -130,12 +134,12 @@ export class Registry extends ObjectStore {
     for (const text of dropGatedFields(definition, object, undefined)) warn(text);
     definition.prepareForCreate?.(object, { nowMs, ...user });
     const creation = { what: "create", next: object, old: undefined } as const;
-    const validation = this.#large.validate(definition, size.bytes, creation);
+    const validation = this.#offloader.validate(definition, size.bytes, creation);
     const errors = validation instanceof Promise ? await validation : validation;
     if (errors.length > 0) throw invalid(nameOf(definition, object), errors);
     for (const text of definition.warnings?.(object, undefined) ?? []) warn(text);
     await this.#admission.validate(admissionRequest("CREATE", definition, request, object, undefined));
-    if (this.#large.isLarge(size.bytes, definition)) await this.#large.turn();
+    if (this.#offloader.isLarge(size.bytes, definition)) await this.#eventLoop.yield();
     // Upstream's store makes this check. So it comes last, and a dry run passes without it.
     if (resourceVersion && !request.dryRun)
       throw badRequest("resourceVersion should not be set on objects to be created");
@@ -161,7 +165,7 @@ export class Registry extends ObjectStore {
       await this.#admit("UPDATE", definition, request, next, old);
       await this.prepare(definition, next, old, { ...request, strategy }, bytes);
       await this.#admission.validate(admissionRequest("UPDATE", definition, request, next, old));
-      if (this.#large.isLarge(bytes, definition)) await this.#large.turn();
+      if (this.#offloader.isLarge(bytes, definition)) await this.#eventLoop.yield();
       return next;
     };
     return this.replace(definition, key, steps, request);
@@ -178,7 +182,7 @@ export class Registry extends ObjectStore {
     const { validation: what } = preparation.strategy;
     if (what === undefined) return prepareUpdate(definition, next, old, preparation);
     completeUpdate(definition, next, old, preparation);
-    const validation = this.#large.validate(definition, bytes, { what, next, old });
+    const validation = this.#offloader.validate(definition, bytes, { what, next, old });
     const errors = validation instanceof Promise ? await validation : validation;
     checkUpdate(definition, next, old, preparation, errors);
   }
@@ -207,11 +211,11 @@ export class Registry extends ObjectStore {
   ): Promise<void> {
     const { manager, nowMs, subresource } = request;
     if (manager === undefined) return;
-    if (!this.#large.isLarge(bytes, definition)) {
+    if (!this.#offloader.isLarge(bytes, definition)) {
       return this.#fieldOwners.update(definition, next, old, { ...request, manager });
     }
     const write = { manager, nowMs, subresource };
-    const managedFields = await this.#large.run("own", definition, { next, old, write });
+    const managedFields = await this.#offloader.run("own", definition, { next, old, write });
     if (managedFields) next.metadata.managedFields = managedFields;
     else delete next.metadata.managedFields;
   }

@@ -52,7 +52,7 @@ export const podMetrics = defineResource<PodMetrics>({
 /** Selectors apply to the nodes and pods themselves. Those without a measurement are left out. */
 export async function readMetrics(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition, info } = request;
-  const { versions, registry, limits, large } = parts;
+  const { versions, registry, limits, eventLoop } = parts;
   const measured = versions.find({ group: "", version: "v1", resource: definition.plural })!;
   if (info.verb === "get") {
     const found = await registry.find(measured, info);
@@ -64,7 +64,7 @@ export async function readMetrics(request: ResourceRequest): Promise<Response> {
   const selection = parseSelection({ ...info, definition: measured, versions, parameters });
   const { entries, metadata } = await list({ ...parts, selection, parameters, pageKeys: limits.listPageKeys });
   const objects: DeepReadonly<KubeObject>[] = [];
-  const pause = large.pauses();
+  const pause = eventLoop.pauses();
   for (const entry of entries) {
     const pausing = pause(entry.value.length);
     if (pausing !== undefined) await pausing;

@@ -1,6 +1,12 @@
 /** The API server of a server, and its listeners. */
 import { resources } from "#api/index.ts";
-import { type ApiServer, createApiServer, createHelper, createKubeletConnector, listen } from "#apiserver/index.ts";
+import {
+  type ApiServer,
+  createApiServer,
+  createWorkerThread,
+  createKubeletConnector,
+  listen,
+} from "#apiserver/index.ts";
 import { alwaysOnControllers, controllerPermissions } from "#control/controllers/index.ts";
 import { cidrsOf, followClockSteps, joinHostPort, repeat } from "#lib/base/index.ts";
 import { LoopLag } from "#lib/metrics/index.ts";
@@ -88,7 +94,7 @@ export async function startApiServer(context: Omit<ServerContext, "apiServer" | 
     controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
     isPlain: config.isApiOnly,
     admission: admissionSettings(config),
-    helper: createHelper({ fieldTracking: "all" }),
+    workerThread: createWorkerThread({ fieldTracking: "all" }),
     checks: encryption.checks,
     components: leaderComponents(config, store.storage),
     async moreMetrics() {

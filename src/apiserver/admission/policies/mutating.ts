@@ -16,7 +16,7 @@ import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound } from "../reinvocation.ts";
-import { inTurns } from "../in-turns.ts";
+import { runYielding } from "../run-yielding.ts";
 import { requestVariables, withParam } from "../request-variables.ts";
 import { convertObject, convertRequest, replaceContent } from "../versioned-request.ts";
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
@@ -93,7 +93,7 @@ async function runPolicy(
   const variables = withParam(await requestVariables(context, request, versioned), param);
   try {
     const matching = () => conditionsMatch(compiled.conditions, variables, policy.spec?.failurePolicy);
-    if (!(await whenDecided(() => inTurns(context, matching())))) return undefined;
+    if (!(await whenDecided(() => runYielding(context, matching())))) return undefined;
   } catch (error) {
     if (!(error instanceof ExpressionError)) throw error;
     return { hasChanged: false, failures: [error.message] };
@@ -103,7 +103,7 @@ async function runPolicy(
   const type = typeOfObject(of);
   assert(type, `no type for ${definition.plural}/${subresource}`);
   const finish = (next: KubeObject) => void (isStoredKind(of) && definition.defaults?.(next));
-  const mutated = await whenDecided(() => inTurns(context, mutate(compiled, object, { variables, type, finish })));
+  const mutated = await whenDecided(() => runYielding(context, mutate(compiled, object, { variables, type, finish })));
   const hasChanged = !equalJson(object, mutated.object);
   const back = { from: definition, to: request.definition, subresource };
   if (hasChanged) replaceContent(request.object!, await convertObject(context, mutated.object, back));

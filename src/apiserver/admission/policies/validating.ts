@@ -15,7 +15,7 @@ import {
 import { resourceName } from "../../registry/keys.ts";
 import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
-import { inTurns } from "../in-turns.ts";
+import { runYielding } from "../run-yielding.ts";
 import { requestVariables, withParam } from "../request-variables.ts";
 import { convertRequest } from "../versioned-request.ts";
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
@@ -88,7 +88,7 @@ async function evaluate(
       continue;
     }
     const known = withParam(await variables(invocation.definition), invocation.param);
-    const result = await whenDecided(() => inTurns(context, evaluateValidatingPolicy(compiled, known)));
+    const result = await whenDecided(() => runYielding(context, evaluateValidatingPolicy(compiled, known)));
     const actions = invocation.binding.spec?.validationActions ?? [];
     for (const { index, message, reason } of result.denials) {
       const of = { message, policy: name, binding };

@@ -4,7 +4,7 @@ import { conditionsMatch, ExpressionError } from "#api/policies/index.ts";
 import type { AdmissionResponse } from "#api/types/admission.v1.ts";
 import type { WebhookCallResult } from "../../metrics.ts";
 import { resourceName } from "../../registry/keys.ts";
-import { inTurns } from "../in-turns.ts";
+import { runYielding } from "../run-yielding.ts";
 import { matchExceptNamespace, matchRequest } from "../matching.ts";
 import { whenDecided } from "../awaited-decisions.ts";
 import type { AdmissionRequest, PluginContext } from "../plugin.ts";
@@ -44,7 +44,7 @@ async function matchesConditions(
   if (conditions.length === 0) return true;
   try {
     const variables = await requestVariables(context, request, versioned);
-    return await whenDecided(() => inTurns(context, conditionsMatch(conditions, variables, webhook.failurePolicy)));
+    return await whenDecided(() => runYielding(context, conditionsMatch(conditions, variables, webhook.failurePolicy)));
   } catch (error) {
     if (!(error instanceof ExpressionError)) throw error;
     throw forbidden(resourceName(request.definition), request.name, error.message);

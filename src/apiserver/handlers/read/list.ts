@@ -8,7 +8,7 @@ import { convertEntries } from "../../cache/custom-conversion.ts";
 import { select, type Selection } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
 import { checkReadable } from "#apiserver/encryption/index.ts";
-import type { Turns } from "../../large/turns.ts";
+import type { EventLoop } from "../../event-loop.ts";
 import { statusOfStorageError, tooLargeResourceVersion } from "../../registry/errors.ts";
 import { namespacePrefix, prefixEnd, resourcePrefix, resourceName } from "../../registry/keys.ts";
 import { decodeContinue, encodeContinue } from "./continue-token.ts";
@@ -25,7 +25,7 @@ export interface ListRequest {
   readonly selection: Selection;
   readonly parameters: URLSearchParams;
   readonly pageKeys: number;
-  readonly large: Pick<Turns, "pauses">;
+  readonly eventLoop: Pick<EventLoop, "pauses">;
 }
 
 export interface ListAnswer {
@@ -51,7 +51,7 @@ async function listStored(request: ListRequest): Promise<ListAnswer> {
   return listCached(request, limit);
 }
 
-async function listCached({ cache, selection, large }: ListRequest, limit: number): Promise<ListAnswer> {
+async function listCached({ cache, selection, eventLoop }: ListRequest, limit: number): Promise<ListAnswer> {
   const { revision } = cache;
   const { definition, namespace, isFiltered } = selection;
   const metadata: ListMeta = { resourceVersion: String(revision) };
@@ -62,7 +62,7 @@ async function listCached({ cache, selection, large }: ListRequest, limit: numbe
     return { entries, metadata };
   }
   const all = await convertEntries(definition, cache.resource(definition).candidates(selection));
-  const pause = large.pauses();
+  const pause = eventLoop.pauses();
   if (limit === 0) return { entries: await select(selection, all, pause), metadata };
   const entries: CacheEntry[] = [];
   for (const [index, entry] of all.entries()) {

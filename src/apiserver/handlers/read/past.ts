@@ -72,7 +72,7 @@ async function listAt(request: ResourceRequest): Promise<Response> {
     selection: selectionOf(request),
     parameters,
     pageKeys,
-    large: parts.large,
+    eventLoop: parts.eventLoop,
   });
   return listResponse(atMoment(request, moment), entries, metadata);
 }

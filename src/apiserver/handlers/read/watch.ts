@@ -15,7 +15,7 @@ import { select, type Selection } from "../../cache/selection.ts";
 import type { WatchCache } from "../../cache/watch-cache.ts";
 import { convertEntries, convertEvents, ConvertingWatcher } from "../../cache/custom-conversion.ts";
 import { isTrue } from "../../request-info.ts";
-import type { Turns } from "../../large/turns.ts";
+import type { EventLoop } from "../../event-loop.ts";
 import type { Limits } from "../../limits.ts";
 import { parseResourceVersion } from "./list.ts";
 
@@ -28,7 +28,7 @@ export interface WatchRequest {
   readonly encoders: WatchEncoders;
   readonly parameters: URLSearchParams;
   readonly signal: AbortSignal;
-  readonly large: Pick<Turns, "pauseDelivery" | "pauses">;
+  readonly eventLoop: Pick<EventLoop, "pauseDelivery" | "pauses">;
   /** Called when the watch begins. The returned function is called once, with the reason, when it ends. */
   readonly onOpen: () => (why: string) => void;
 }
@@ -38,7 +38,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
   const { world, cache, limits, selection, encoders } = request;
   const parameters = parseWatchParameters(request.parameters);
   await becomeFresh(cache, parameters);
-  const pause = request.large.pauses();
+  const pause = request.eventLoop.pauses();
   // The start of the stream then finds nearly all entries parsed.
   const present = selection.isFiltered ? startOf(request, parameters) : undefined;
   if (present !== undefined && !present.events) await select(selection, present.entries, pause);
@@ -59,7 +59,7 @@ export async function watch(request: WatchRequest): Promise<ReadableStream<Watch
     wantsBookmarks: parameters.wantsBookmarks,
     revision: beginning.revision,
     pause,
-    pauseDelivery: request.large.pauseDelivery,
+    pauseDelivery: request.eventLoop.pauseDelivery,
     bufferBytesMax: limits.watchBufferBytesMax,
     onClose: (why) => {
       cancelTimer();

@@ -10,7 +10,7 @@ import {
 } from "#api/index.ts";
 import type { ListMeta } from "#api/types/meta.v1.ts";
 import type { CacheEntry } from "../../cache/entry.ts";
-import type { Pause } from "../../large/turns.ts";
+import type { Pause } from "../../event-loop.ts";
 import { encodeText } from "../../registry/stored.ts";
 import { itemBytes, itemOf, messageBytes, newline, type ObjectFormat, objectOf, type Served } from "./encoders.ts";
 import { formOf } from "./forms.ts";

@@ -67,10 +67,10 @@ export function objectResponse(
     return bytesResponse(objectBytes(options, stored, "json"), { encoding, code });
   }
   const format = { ...formatOf(context), form, encoding };
-  const { large } = context;
-  if (large.isLarge(stored.value.length, definition)) {
+  const { offloader } = context;
+  if (offloader.isLarge(stored.value.length, definition)) {
     const { value, revision } = stored;
-    return large
+    return offloader
       .run("encode", definition, { stored: { value, revision }, format })
       .then((bytes) => bytesResponse([bytes], { encoding, code }));
   }
@@ -92,7 +92,13 @@ export async function listResponse(
   const { context, definition, messages } = options;
   const negotiated = negotiateObject(context, definition, true);
   const format = { ...formatOf(context), ...negotiated };
-  const chunks = await encodeEntries(options, { entries, metadata, format, messages, pause: context.large.pauses() });
+  const chunks = await encodeEntries(options, {
+    entries,
+    metadata,
+    format,
+    messages,
+    pause: context.eventLoop.pauses(),
+  });
   return bytesResponse(chunks, { encoding: negotiated.encoding, code: 200 });
 }
 

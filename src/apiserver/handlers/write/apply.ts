@@ -38,12 +38,12 @@ interface ApplyBody {
 
 export async function readApply(request: ResourceRequest): Promise<ApplyBody> {
   const { context, definition } = request;
-  const { large } = context;
+  const { offloader } = context;
   const force = checkPatchOptions(context);
   const write = { ...writeRequest(request, isDryRun(context)), force };
   const bytes = await readAuditedBody(context);
-  const { object, problem } = large.isLarge(bytes.length, definition)
-    ? await large.run("readConfiguration", definition, { bytes })
+  const { object, problem } = offloader.isLarge(bytes.length, definition)
+    ? await offloader.run("readConfiguration", definition, { bytes })
     : readConfiguration(bytes);
   return {
     configuration: object,
@@ -61,14 +61,14 @@ export async function applyPatchTo(
   const { parts, definition, info } = request;
   const { registry } = parts;
   const { configuration, write, checkStrictly } = await readApply(request);
-  const { large, size } = request.context;
+  const { offloader, size } = request.context;
   const merge = (live: DeepReadonly<KubeObject>, bytes: number): Promise<KubeObject> => {
-    if (!large.isLarge(Math.max(bytes, size.bytes), definition)) {
+    if (!offloader.isLarge(Math.max(bytes, size.bytes), definition)) {
       return parts.fieldOwners.apply(definition, live, configuration, write);
     }
     const { manager, nowMs, subresource, force } = write;
     const plain = { manager, nowMs, subresource, force };
-    return large.run("apply", definition, { live: live as KubeObject, configuration, write: plain });
+    return offloader.run("apply", definition, { live: live as KubeObject, configuration, write: plain });
   };
   const apply = async (live: DeepReadonly<KubeObject>, bytes: number): Promise<KubeObject> => {
     const next = await merge(live, bytes);

@@ -183,6 +183,6 @@ function itemContext(
     isUpgradable: false,
     request: requestOf(method, contentType),
     item: { content: body, answer: undefined },
-    size: { bytes: isSmallText(context) ? 0 : context.large.sizeOf(body) },
+    size: { bytes: isSmallText(context) ? 0 : context.offloader.sizeOf(body) },
   };
 }

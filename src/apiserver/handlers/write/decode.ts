@@ -68,19 +68,19 @@ async function readObject<T extends KubeObject>(
   type: TypeReference,
   definition: ResourceDefinition | undefined,
 ): Promise<Decoded<T>> {
-  const { large, size, item, audit } = context;
+  const { eventLoop, offloader, size, item, audit } = context;
   const content = item?.content;
   if (content !== undefined) {
-    if (!definition || !large.isLarge(size.bytes, definition)) {
+    if (!definition || !offloader.isLarge(size.bytes, definition)) {
       audit?.noteRequest(() => content);
       return decodeParsed<T>(cloneJson(content), type);
     }
-    await large.turn();
+    await eventLoop.yield();
   }
   const bytes = await readAuditedBody(context);
   const body = { bytes, contentType: context.request.headers.get("content-type") };
-  if (definition && large.isLarge(bytes.length, definition))
-    return (await large.run("decode", definition, body)) as Decoded<T>;
+  if (definition && offloader.isLarge(bytes.length, definition))
+    return (await offloader.run("decode", definition, body)) as Decoded<T>;
   return decodeBody<T>({ ...body, type });
 }
 

@@ -54,7 +54,7 @@ export async function deleteCollection(request: ResourceRequest): Promise<Respon
     pageKeys: parts.limits.listPageKeys,
   });
   const queue = entries.values();
-  const pause = context.large.pauses();
+  const pause = context.eventLoop.pauses();
   const work = async () => {
     for (const { namespace, name, value } of queue) {
       await pause(value.length);

@@ -69,9 +69,9 @@ export async function readPatchOf<T extends Partial<KubeObject>>(
   };
   return (current, bytes) => {
     const original = isAboutOwners ? current : withoutOwners(current);
-    const { large, size } = context;
-    if (definition && large.isLarge(Math.max(bytes, size.bytes), definition)) {
-      return large
+    const { offloader, size } = context;
+    if (definition && offloader.isLarge(Math.max(bytes, size.bytes), definition)) {
+      return offloader
         .run("patch", definition, { contentType, original, patch })
         .then((made) => finish(made as Decoded<T>));
     }

@@ -1,6 +1,6 @@
 /**
  * The parts of a write that take long for a large object: reading the body, patching, field ownership, validation. They
- * are pure, so a helper thread can do them. Arguments and results are plain data.
+ * are pure, so a worker thread can do them. Arguments and results are plain data.
  */
 import {
   applyPatch,
@@ -27,7 +27,7 @@ export interface ResourceReference {
   readonly group: string;
   readonly version: string;
   readonly resource: string;
-  /** For a custom resource: `CustomResource.id`, and its definition if the helper does not have it yet. */
+  /** For a custom resource: `CustomResource.id`, and its definition if the worker thread does not have it yet. */
   readonly custom?: { readonly id: string; readonly definition?: CustomResourceDefinition };
 }
 
@@ -40,7 +40,7 @@ export type Validation = "create" | "update" | "status";
 type PlainWrite = Omit<FieldWrite, "warn">;
 type PlainConfiguration = Pick<Configuration, "object" | "problem">;
 
-export interface LargeTasks {
+export interface OffloadTasks {
   decode(task: OfResource & { readonly bytes: Uint8Array; readonly contentType: string | null }): Decoded;
   patch(task: OfResource & Pick<PatchRequest, "patch" | "contentType" | "original">): Decoded;
   readConfiguration(task: { readonly bytes: Uint8Array }): PlainConfiguration;
@@ -72,11 +72,11 @@ export interface LargeTasks {
 
 const noWarnings = (): void => {};
 
-export function createLargeTasks(
+export function createOffloadTasks(
   find: (of: ResourceReference) => ResourceDefinition,
   versions: Versions,
   fieldOwners: FieldOwners,
-): LargeTasks {
+): OffloadTasks {
   return {
     decode: ({ of, ...body }) => decodeBody({ ...body, type: find(of).type }),
     patch: ({ of, ...request }) => applyPatch({ ...request, type: find(of).type }),
@@ -95,7 +95,7 @@ export function createLargeTasks(
 
 export function validate(
   definition: ResourceDefinition,
-  { what, next, old }: Omit<Parameters<LargeTasks["validate"]>[0], "of">,
+  { what, next, old }: Omit<Parameters<OffloadTasks["validate"]>[0], "of">,
 ): readonly FieldError[] {
   if (what === "create") return validateForCreate(definition, next);
   return (what === "status" ? validateForStatusUpdate : validateForUpdate)(definition, next, old!);

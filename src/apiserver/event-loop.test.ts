@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "#lib/base/index.ts";
-import { Turns } from "./turns.ts";
+import { EventLoop } from "./event-loop.ts";
 
 /** Time passes only by `work`. A turn of the event loop runs the callbacks that were added in the one before. */
 function createLoop() {
@@ -29,10 +29,10 @@ function createLoop() {
 
 test("requests that come together begin in several turns, in their order", async () => {
   const loop = createLoop();
-  const turns = new Turns(loop.clock);
+  const eventLoop = new EventLoop(loop.clock);
   const begun: number[] = [];
   const request = async (id: number) => {
-    await turns.begin();
+    await eventLoop.begin();
     begun.push(id);
   };
   const ids = Array.from({ length: 20 }, (_, index) => index);
@@ -53,10 +53,10 @@ test("requests that come together begin in several turns, in their order", async
 
 test("loops that begin together share the first turn, and have one each afterwards", async () => {
   const loop = createLoop();
-  const turns = new Turns(loop.clock);
+  const eventLoop = new EventLoop(loop.clock);
   let objects = 0;
   const list = async () => {
-    const pause = turns.pauses();
+    const pause = eventLoop.pauses();
     for (let index = 0; index < 20; index++) {
       await pause(100_000);
       loop.work(1);

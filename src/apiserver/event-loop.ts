@@ -1,17 +1,17 @@
-/** Lets requests with much work take turns, so that others wait for one part of it at most. */
+/** Lets requests with much work yield to the event loop, so that other requests wait for one part of it at most. */
 import type { Clock } from "#lib/base/index.ts";
 
 /** Loops over many objects let others work after this time. */
 const sliceMs = 10;
-/** So many requests begin in one turn of the event loop. A pod costs about 2 ms. */
+/** At most this many requests begin in one turn of the event loop. A pod costs about 2 ms. */
 const requestsPerTurn = 4;
-/** Work on so many bytes takes less than a millisecond, so the clock is not read more often. */
+/** Work on this many bytes takes less than a millisecond, so the clock is not read more often. */
 const clockBytes = 16 * 1024;
 
 /** `bytes`: the size of the next object. */
 export type Pause = (bytes: number) => Promise<void> | undefined;
 
-export class Turns {
+export class EventLoop {
   readonly #clock: Clock;
   #last: Promise<void> = Promise.resolve();
   /** What has happened in this turn. Undefined: nothing. */
@@ -37,7 +37,7 @@ export class Turns {
   }
 
   /** Resolves in a turn of the event loop that no other caller has. */
-  turn(): Promise<void> {
+  yield(): Promise<void> {
     const next = () => new Promise<void>((resolve) => void this.#clock.after(0, resolve));
     return (this.#last = this.#last.then(next));
   }
@@ -55,7 +55,7 @@ export class Turns {
       if (unseenBytes < clockBytes) return undefined;
       unseenBytes = 0;
       if (this.#clock.monotonicMs() - startMs < sliceMs) return undefined;
-      return this.turn().then(() => void (startMs = this.#clock.monotonicMs()));
+      return this.yield().then(() => void (startMs = this.#clock.monotonicMs()));
     };
   }
 

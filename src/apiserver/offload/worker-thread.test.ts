@@ -1,0 +1,32 @@
+import { expect, test } from "bun:test";
+import { createWorkerThread } from "./worker-thread.ts";
+
+const configuration = (keys: number) => ({
+  bytes: Buffer.from(`kind: ConfigMap\ndata:\n${Array.from({ length: keys }, (_, key) => `  k${key}: v\n`).join("")}`),
+});
+
+test("a task that takes too much processor time is given up, and the next one is done", async () => {
+  const thread = createWorkerThread({ fieldTracking: "all", taskMsMax: 1000 });
+  try {
+    const endless = thread.run("readConfiguration", configuration(3_000_000));
+    const next = thread.run("readConfiguration", configuration(1));
+    await expect(endless).rejects.toThrow("its check was given up");
+    expect((await next).object).toMatchObject({ data: { k0: "v" } });
+  } finally {
+    thread.close();
+  }
+});
+
+test("an error of the API keeps its Status, closing rejects what is pending, and a later task starts a new thread", async () => {
+  const thread = createWorkerThread({ fieldTracking: "all" });
+  try {
+    const refused = thread.run("readConfiguration", { bytes: Buffer.from("{") });
+    await expect(refused).rejects.toMatchObject({ status: { code: 400 } });
+    const pending = thread.run("readConfiguration", configuration(1));
+    thread.close();
+    await expect(pending).rejects.toThrow("shutting down");
+    expect((await thread.run("readConfiguration", configuration(1))).object).toMatchObject({ data: { k0: "v" } });
+  } finally {
+    thread.close();
+  }
+});

@@ -1,0 +1,45 @@
+/** The entry file of the worker thread. worker-thread.ts starts it. */
+import { realpathSync } from "node:fs";
+import { setPriority } from "node:os";
+import { ApiError, type ResourceDefinition, resources } from "#api/index.ts";
+import { resourcesOf } from "#api/crd/index.ts";
+import { assert } from "#lib/base/index.ts";
+import { serveThread } from "#lib/rpc/io.ts";
+import { UnknownResource } from "./offloader.ts";
+import { createOffloadTasks, type OffloadTasks, type ResourceReference } from "./tasks.ts";
+import { FieldOwners } from "../registry/field-owners.ts";
+import { withServerRules } from "../registry/server-rules.ts";
+import { Versions } from "../registry/versions.ts";
+import type { Outcome, WorkerFunctions } from "./worker-thread.ts";
+
+const versions = new Versions(resources.map(withServerRules));
+let tasks: OffloadTasks;
+
+// The priority of this thread alone: the other threads of the agent run first.
+setPriority(10);
+
+serveThread<WorkerFunctions>({
+  setUp(fieldTracking) {
+    tasks = createOffloadTasks(find, versions, new FieldOwners(versions, fieldTracking));
+    return realpathSync("/proc/thread-self");
+  },
+  run,
+});
+
+function find({ custom, ...of }: ResourceReference): ResourceDefinition {
+  if (custom?.definition) versions.replace(custom.definition.metadata.name!, resourcesOf(custom.definition));
+  const found = versions.find(of);
+  if (custom !== undefined && found?.custom?.id !== custom.id) throw new UnknownResource();
+  assert(found, `unknown resource ${of.group}/${of.version}/${of.resource}`);
+  return found;
+}
+
+async function run(name: keyof OffloadTasks, task: unknown): Promise<Outcome> {
+  try {
+    return { type: "done", result: await (tasks[name] as (of: unknown) => unknown)(task) };
+  } catch (error) {
+    if (error instanceof ApiError) return { type: "refused", status: error.status };
+    if (error instanceof UnknownResource) return { type: "unknownResource" };
+    throw error;
+  }
+}
