@@ -8,6 +8,7 @@ import {
 import { auditPolicyKind } from "#apiserver/index.ts";
 import { readAccessConfig } from "./access-config.ts";
 import { readAdmissionConfig } from "./admission-config.ts";
+import { checkBackupSchedule } from "./backup-schedule.ts";
 import { ConfigError } from "./config-error.ts";
 import { readConfigurationFile } from "./configuration-file.ts";
 import { readConfigFile, readYamlMap } from "./config-file.ts";
@@ -31,6 +32,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
   const { schedulerConfigFile, token, s3Endpoint: endpoint, s3Region: region } = values;
   const datastore = datastoreOf(values);
   checkFamilies(values);
+  if (values.backupSchedule !== undefined) checkBackupSchedule(values.backupSchedule);
   if (values.auditPolicyFile !== undefined)
     readConfigurationFile("--audit-policy-file", values.auditPolicyFile, auditPolicyKind);
   // Mistakes are reported before anything is started.

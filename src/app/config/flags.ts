@@ -251,7 +251,7 @@ const store = {
   backupSchedule: {
     flag: "--snapshot-schedule <cron>",
     description: 'back up by the clock, in UTC: "0 */6 * * *"',
-    read: read.cron,
+    read: read.text,
   },
   backupLocation: {
     flag: "--snapshot-target <place>",

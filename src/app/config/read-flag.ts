@@ -129,20 +129,6 @@ export function duration(minMs: number, maxMs = Infinity): Read<number> {
   };
 }
 
-export const cron: Read<string> = (value, flag) => {
-  if (nextTimeOrNone(value, Date.now()) !== undefined) return value;
-  throw new ConfigError(`${flag} ${JSON.stringify(value)} is no schedule such as "0 */6 * * *"`);
-};
-
-/** Undefined for a text that is no cron schedule. */
-export function nextTimeOrNone(schedule: string, afterMs: number): number | undefined {
-  try {
-    return Bun.cron.parse(schedule, new Date(afterMs))?.getTime();
-  } catch {
-    return undefined;
-  }
-}
-
 /** The path of `unix:///path` or `/path`. */
 export const unixSocket: Read<string> = (value, flag) => {
   const path = value.replace(/^unix:\/\//, "");

@@ -13,7 +13,7 @@ import {
 import type { World } from "#lib/base/index.ts";
 import { formatTime } from "#api/index.ts";
 import { createSha256 } from "#store/etcd/index.ts";
-import { nextTimeOrNone } from "../config/read-flag.ts";
+import { nextTimeOrNone } from "../config/backup-schedule.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { NodeStore } from "./store.ts";
 import type { DataPaths } from "../config/paths.ts";
