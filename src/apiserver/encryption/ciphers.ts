@@ -5,7 +5,7 @@
  * changed, or that belongs to another context, makes `open` throw.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync, randomBytes } from "node:crypto";
-import nacl from "tweetnacl";
+import { xsalsa20poly1305 } from "@noble/ciphers/salsa.js";
 import { Cache } from "#lib/cache/index.ts";
 
 export interface Cipher {
@@ -60,21 +60,19 @@ export function aesCbc(key: Uint8Array): Cipher {
   };
 }
 
-/** XSalsa20 and Poly1305. The context is not authenticated. */
+/** NaCl's secretbox, XSalsa20 and Poly1305, which `node:crypto` lacks. The context is not authenticated. */
 export function secretbox(key: Uint8Array): Cipher {
   return {
     seal(plain, head) {
-      const nonce = new Uint8Array(randomBytes(boxNonceBytes));
-      return joined(head, nonce, nacl.secretbox(new Uint8Array(plain), nonce, key));
+      const nonce = randomBytes(boxNonceBytes);
+      return joined(head, nonce, xsalsa20poly1305(key, nonce).encrypt(plain));
     },
     open(sealed) {
-      const plain = nacl.secretbox.open(
-        new Uint8Array(sealed.subarray(boxNonceBytes)),
-        new Uint8Array(sealed.subarray(0, boxNonceBytes)),
-        key,
-      );
-      if (!plain) throw new Error("the stored data cannot be authenticated");
-      return plain;
+      try {
+        return xsalsa20poly1305(key, sealed.subarray(0, boxNonceBytes)).decrypt(sealed.subarray(boxNonceBytes));
+      } catch (error) {
+        throw new Error("the stored data cannot be authenticated", { cause: error });
+      }
     },
   };
 }
