@@ -55,7 +55,7 @@ export class Encryption {
 
   private constructor(options: EncryptionOptions) {
     this.#options = options;
-    this.#keys = new ClusterKeys(options, () => this.#transformers.form);
+    this.#keys = new ClusterKeys(options, () => this.#transformers.writeConfiguration);
     this.#settings = new EncryptionSettings(options.world, options.configuration, () => this.#onSettings());
     this.#transformers = this.#transformersOf([]);
     this.storage = encryptedStorage({ ...options, transformers: () => this.#transformers });
@@ -103,8 +103,8 @@ export class Encryption {
   async status(): Promise<EncryptionStatus> {
     const { records, servers } = await this.#keys.view();
     const { ring } = records;
-    const { form } = this.#transformers;
-    const differing = serversUnlike(form, records, servers);
+    const { writeConfiguration } = this.#transformers;
+    const differing = serversUnlike(writeConfiguration, records, servers);
     return {
       keys: (ring?.keys ?? []).map(({ name, createdMs }) => ({
         name,
@@ -113,7 +113,10 @@ export class Encryption {
         missingOn: waitsFor(records, servers, name),
       })),
       differing,
-      isSettled: differing.length === 0 && ring?.settled?.form === form && ring.writeKey === ring.keys.at(-1)?.name,
+      isSettled:
+        differing.length === 0 &&
+        ring?.settled?.writeConfiguration === writeConfiguration &&
+        ring.writeKey === ring.keys.at(-1)?.name,
       unreadable: await this.#stillUnreadable(ring?.settled?.unreadable ?? []),
       progress: this.#progress,
     };
@@ -129,7 +132,10 @@ export class Encryption {
     this.#keys.close();
   }
 
-  /** On the leader: brings new keys into use, and writes again what has another form. Returns the function to stop. */
+  /**
+   * On the leader: brings new keys into use, and writes values again that were stored under another write configuration.
+   * Returns the function to stop.
+   */
   lead(leaderKey: LeaderKey): () => void {
     const { world } = this.#options;
     let isStopped = false;
@@ -163,9 +169,9 @@ export class Encryption {
   async #leadOnce(leaderKey: LeaderKey, isStopped: () => boolean): Promise<number | undefined> {
     const { world, storage } = this.#options;
     const keepMs = Math.max(this.#options.keepKeysMs, keepMsMin);
-    const { form } = this.#transformers;
+    const { writeConfiguration } = this.#transformers;
     const view = await this.#keys.view();
-    const step = planLeader({ ...view, nowMs: world.clock.now(), form, keepMs });
+    const step = planLeader({ ...view, nowMs: world.clock.now(), writeConfiguration, keepMs });
     if (step.type === "wait") return step.untilMs;
     if (step.type !== "rewrite") {
       await this.#keys.take(step, leaderKey);
@@ -176,13 +182,16 @@ export class Encryption {
     const outcome = await rewriteAll({ world, storage, transformers, leaderKey, isStopped, onProgress }).finally(
       () => (this.#progress = undefined),
     );
-    // Values written before a change of the settings may have the former form.
-    if (outcome === undefined || form !== this.#transformers.form) return undefined;
+    // Values written before a change of the settings may follow the former write configuration.
+    if (outcome === undefined || writeConfiguration !== this.#transformers.writeConfiguration) return undefined;
     if (outcome.rewritten > 0) world.log.info("values were encrypted anew", { count: outcome.rewritten });
     await this.#keys.refresh();
     const { ring } = this.#keys.records;
     if (ring !== undefined) {
-      await this.#keys.change(afterRewrite(ring, { ...outcome, form, nowMs: world.clock.now(), keepMs }), leaderKey);
+      await this.#keys.change(
+        afterRewrite(ring, { ...outcome, writeConfiguration, nowMs: world.clock.now(), keepMs }),
+        leaderKey,
+      );
     }
     return undefined;
   }

@@ -49,14 +49,18 @@ export function planServer({ records, servers, own }: ServerView): ServerSteps {
     isRecordOld:
       recorded?.publicKey !== own.publicKey ||
       recorded.secretName !== own.secretName ||
-      recorded.form !== own.form ||
+      recorded.writeConfiguration !== own.writeConfiguration ||
       recorded.keys.join() !== own.keys.join(),
   };
 }
 
 /** Servers that store new values in another way: with the former key, or because their settings differ. */
-export function serversUnlike(form: string, records: EncryptionRecords, servers: readonly string[]): readonly string[] {
-  return servers.filter((name) => records.servers.get(name)?.form !== form);
+export function serversUnlike(
+  writeConfiguration: string,
+  records: EncryptionRecords,
+  servers: readonly string[],
+): readonly string[] {
+  return servers.filter((name) => records.servers.get(name)?.writeConfiguration !== writeConfiguration);
 }
 
 /** Servers without the key. Those that run a version of kubun without encryption have never reported. */
@@ -68,21 +72,21 @@ export type LeaderStep =
   | { readonly type: "makeKey" }
   | { readonly type: "change"; readonly ring: RingRecord }
   | { readonly type: "forgetHandovers"; readonly ids: readonly string[] }
-  /** Every value that does not have the demanded form is written again. */
+  /** Every value that does not follow the present write configuration is written again. */
   | { readonly type: "rewrite" }
   /** Nothing before that time. */
   | { readonly type: "wait"; readonly untilMs: number };
 
 export interface LeaderView extends ServerView {
   readonly nowMs: number;
-  readonly form: string;
+  readonly writeConfiguration: string;
   /** How long keys are kept that only old versions of objects need. */
   readonly keepMs: number;
 }
 
 /** What only the leader does: one step at a time. */
 export function planLeader(view: LeaderView): LeaderStep {
-  const { records, servers, own, nowMs, form, keepMs } = view;
+  const { records, servers, own, nowMs, writeConfiguration, keepMs } = view;
   const { ring } = records;
   const newest = ring?.keys.at(-1)?.name;
   if (ring === undefined || newest === undefined || isLost(view, newest)) {
@@ -97,11 +101,11 @@ export function planLeader(view: LeaderView): LeaderStep {
   const done = doneHandovers(view);
   if (done.length > 0) return { type: "forgetHandovers", ids: done };
   // A server that does not have the new key or the new settings yet can write old values behind the leader's back.
-  if (serversUnlike(form, records, servers).length > 0) {
-    if (!ring.settled?.form) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
-    return { type: "change", ring: { ...ring, settled: { ...ring.settled, form: "" } } };
+  if (serversUnlike(writeConfiguration, records, servers).length > 0) {
+    if (!ring.settled?.writeConfiguration) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
+    return { type: "change", ring: { ...ring, settled: { ...ring.settled, writeConfiguration: "" } } };
   }
-  if (ring.settled?.form !== form) return { type: "rewrite" };
+  if (ring.settled?.writeConfiguration !== writeConfiguration) return { type: "rewrite" };
   const isOld = ring.keys.length > 1 && ring.writeKey === newest;
   if (!isOld) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
   const untilMs = ring.settled.timeMs + keepMs;
@@ -152,16 +156,16 @@ const retiredMax = 100;
 export function afterRewrite(
   ring: RingRecord,
   found: {
-    readonly form: string;
+    readonly writeConfiguration: string;
     readonly nowMs: number;
     readonly keepMs: number;
     readonly unreadable: readonly string[];
     readonly usedKeys: ReadonlySet<string>;
   },
 ): RingRecord {
-  const { form, nowMs, keepMs, unreadable, usedKeys } = found;
-  const settled = { form, timeMs: nowMs, unreadable };
-  const isFirst = ring.settled?.form !== form;
+  const { writeConfiguration, nowMs, keepMs, unreadable, usedKeys } = found;
+  const settled = { writeConfiguration, timeMs: nowMs, unreadable };
+  const isFirst = ring.settled?.writeConfiguration !== writeConfiguration;
   if (isFirst || nowMs - ring.settled!.timeMs < keepMs) return { ...ring, settled };
   const isNeeded = (name: string): boolean => name === ring.writeKey || usedKeys.has(name);
   const retired = ring.keys.map(({ name }) => name).filter((name) => !isNeeded(name));

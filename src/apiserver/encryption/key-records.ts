@@ -2,7 +2,7 @@
  * What the store says about the cluster's own keys. The keys themselves are on the disks of the servers; the store has
  * only their names. While a key is handed to servers that lack it, the store also has it, encrypted.
  */
-import { refuseNewerFormat } from "#lib/base/index.ts";
+import { isJsonObject, refuseNewerFormat } from "#lib/base/index.ts";
 
 export const encryptionPrefix = "/kubun/encryption/";
 export const ringKey = `${encryptionPrefix}ring`;
@@ -19,7 +19,7 @@ export interface RingRecord {
   readonly keys: readonly KeyRecord[];
   /** Encrypts new values. Absent until all servers have a key. */
   readonly writeKey?: string;
-  /** The last time that every value was found to have the form which the settings demand. */
+  /** The last time that every value was found to follow the write configuration which the settings demand. */
   readonly settled?: Settled;
   /** Keys that no value needs any more. The servers delete them. */
   readonly retired?: readonly string[];
@@ -32,8 +32,8 @@ export interface KeyRecord {
 }
 
 export interface Settled {
-  /** See `ResourceTransformers.form`. */
-  readonly form: string;
+  /** See `ResourceTransformers.writeConfiguration`. */
+  readonly writeConfiguration: string;
   readonly timeMs: number;
   /** Keys of the first values that cannot be decrypted, and so were left as they are. */
   readonly unreadable: readonly string[];
@@ -45,8 +45,8 @@ export interface ServerRecord {
   /** Keys for this server are encrypted with these two: see `key-exchange.ts`. */
   readonly publicKey: string;
   readonly secretName: string;
-  /** How it stores new values: see `ResourceTransformers.form`. */
-  readonly form: string;
+  /** How it stores new values: see `ResourceTransformers.writeConfiguration`. */
+  readonly writeConfiguration: string;
 }
 
 export interface HandoverRecord {
@@ -87,6 +87,18 @@ export function decodeRecords(
   };
 }
 
-const decodeRecord = (value: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(value));
+/** The name of the field `writeConfiguration` in the store. Servers of other versions read the same records. */
+const storedName = "form";
 
-export const encodeRecord = (record: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(record));
+function decodeRecord(value: Uint8Array): unknown {
+  return JSON.parse(new TextDecoder().decode(value), (_, part) => renamed(part, storedName, "writeConfiguration"));
+}
+
+export function encodeRecord(record: unknown): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(record, (_, part) => renamed(part, "writeConfiguration", storedName)));
+}
+
+function renamed(part: unknown, from: string, to: string): unknown {
+  if (!isJsonObject(part)) return part;
+  return Object.fromEntries(Object.entries(part).map(([name, value]) => [name === from ? to : name, value]));
+}

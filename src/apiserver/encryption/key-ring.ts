@@ -41,7 +41,7 @@ export class KeyRing implements Transformer {
     this.#writeKey = writeKey;
   }
 
-  get form(): string {
+  get writeConfiguration(): string {
     return this.#writeKey === undefined ? "identity" : `${prefix}${this.#writeKey}`;
   }
 

@@ -1,6 +1,12 @@
 /**
  * The cluster's own keys on one server: reads and writes them on its disk, exchanges them with the other servers through
  * the store, and keeps the ring current. `key-plan.ts` decides each step.
+ *
+ *     starting ──start──► watching ──the watch ends──► disconnected
+ *                            ▲                              │
+ *                            └───────── after retryMs ──────┘
+ *
+ * `close` leads from each state to `closed`. A run that fails is repeated after `retryMs`, and leaves the state as it is.
  */
 import { type Cancel, formats, type World } from "#lib/base/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader, type WatchHandle } from "#store/mvcc/index.ts";
@@ -54,23 +60,28 @@ const retryMs = 1_000;
 const writeTriesMax = 10;
 const contention = "other servers change the keys at the same time; try again";
 
+type State =
+  | { readonly type: "starting" }
+  | { readonly type: "watching"; readonly watch: WatchHandle }
+  | { readonly type: "disconnected" }
+  | { readonly type: "closed" };
+
 export class ClusterKeys {
   readonly ring = new KeyRing(() => this.refresh());
   readonly #options: ClusterKeysOptions;
-  readonly #form: () => string;
+  readonly #writeConfiguration: () => string;
   #exchange: KeyExchange;
   #keys: readonly DataKey[];
   #records: EncryptionRecords = { ring: undefined, ringRevision: 0, servers: new Map(), handovers: new Map() };
-  #watch: WatchHandle | undefined;
-  #isClosed = false;
+  #state: State = { type: "starting" };
   readonly #request = oneAtATime(() => this.#run());
   #cancelRetry: Cancel | undefined;
   readonly #listeners = new Set<() => void>();
 
-  /** `form`: how this server stores new values. Call `announce` when it changes for another reason than the keys. */
-  constructor(options: ClusterKeysOptions, form: () => string) {
+  /** `writeConfiguration`: how this server stores new values. Call `announce` when it changes for another reason than the keys. */
+  constructor(options: ClusterKeysOptions, writeConfiguration: () => string) {
     this.#options = options;
-    this.#form = form;
+    this.#writeConfiguration = writeConfiguration;
     this.#exchange = new KeyExchange(options.sharedSecret);
     this.#keys = options.file.read().map(named);
   }
@@ -90,7 +101,7 @@ export class ClusterKeys {
       for (let tries = 0; tries < writeTriesMax; tries++) {
         await this.#reconcile();
         await this.refresh();
-        const step = planLeader({ ...(await this.#view()), nowMs: this.#now(), form: "", keepMs: 0 });
+        const step = planLeader({ ...(await this.#view()), nowMs: this.#now(), writeConfiguration: "", keepMs: 0 });
         if (step.type === "rewrite" || step.type === "wait") break;
         await this.take(step, undefined);
       }
@@ -107,12 +118,13 @@ export class ClusterKeys {
 
   /** Tells the other servers how this one stores new values. Before `start`, that is too early. */
   announce(): void {
-    if (this.#watch !== undefined) this.#request();
+    if (this.#state.type === "watching") this.#request();
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#watch?.cancel();
+    const state = this.#state;
+    this.#state = { type: "closed" };
+    if (state.type === "watching") state.watch.cancel();
     this.#cancelRetry?.();
   }
 
@@ -192,6 +204,10 @@ export class ClusterKeys {
     return succeeded;
   }
 
+  get #isClosed(): boolean {
+    return this.#state.type === "closed";
+  }
+
   #now(): number {
     return this.#options.world.clock.now();
   }
@@ -200,7 +216,13 @@ export class ClusterKeys {
     const servers = await this.#options.servers();
     const keys = this.#keys.map(({ name }) => name);
     const { publicKey, secretName } = this.#exchange;
-    const own = { name: this.#options.name, keys, publicKey, secretName, form: this.#form() };
+    const own = {
+      name: this.#options.name,
+      keys,
+      publicKey,
+      secretName,
+      writeConfiguration: this.#writeConfiguration(),
+    };
     return { records: this.#records, servers, own };
   }
 
@@ -225,16 +247,18 @@ export class ClusterKeys {
 
   #follow(): void {
     if (this.#isClosed) return;
-    this.#watch = this.#options.storage.watch(
+    const watch = this.#options.storage.watch(
       { key: clusterPrefix, rangeEnd: clusterPrefixEnd },
       {
         onEvents: () => this.#request(),
         onClosed: () => {
-          this.#watch = undefined;
+          if (this.#isClosed) return;
+          this.#state = { type: "disconnected" };
           this.#retry();
         },
       },
     );
+    this.#state = { type: "watching", watch };
     this.#request();
   }
 
@@ -255,8 +279,8 @@ export class ClusterKeys {
     if (this.#isClosed) return;
     this.#cancelRetry?.();
     this.#cancelRetry = this.#options.world.clock.after(retryMs, () => {
-      if (this.#watch === undefined) this.#follow();
-      else this.#request();
+      if (this.#state.type === "watching") this.#request();
+      else this.#follow();
     });
   }
 

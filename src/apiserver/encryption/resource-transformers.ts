@@ -52,10 +52,10 @@ export class ResourceTransformers {
     return this.#wildcards.length === 0 ? undefined : this.#byWildcard(key);
   }
 
-  /** Names how new values are stored. Equal settings with equal keys have equal forms. */
-  get form(): string {
+  /** Names how new values are stored. Equal settings with equal keys have equal write configurations. */
+  get writeConfiguration(): string {
     const ofRule = ({ resources, transformers: [writer] }: TransformerRule): string =>
-      `${resources.map(({ group, resource }) => `${resource}.${group}`).join()}=${writer!.form}`;
+      `${resources.map(({ group, resource }) => `${resource}.${group}`).join()}=${writer!.writeConfiguration}`;
     return this.#rules.map(ofRule).join(" ");
   }
 
@@ -81,7 +81,7 @@ export class ResourceTransformers {
     throw failure;
   }
 
-  /** Whether new values of this key are stored in another form than this one. */
+  /** Whether new values of this key are encrypted in another way than this value. */
   isStale(value: Uint8Array, key: string): boolean {
     const [writer] = this.of(key) ?? [];
     if (writer === undefined || writer.prefix.length === 0) return isEncrypted(value);

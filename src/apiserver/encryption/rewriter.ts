@@ -78,7 +78,7 @@ export async function rewriteAll(options: RewriteOptions): Promise<RewriteOutcom
   return totals;
 }
 
-/** `busy`: others have changed it each time. `gone`: it was deleted, or has the right form now. */
+/** `busy`: others have changed it each time. `gone`: it was deleted, or follows the write configuration now. */
 type Outcome = "rewritten" | "unreadable" | "busy" | "gone";
 
 async function rewrite(options: RewriteOptions, found: KeyValue): Promise<Outcome> {

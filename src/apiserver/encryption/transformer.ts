@@ -5,7 +5,7 @@ export interface Transformer {
   /** Its values begin with these bytes. Empty: values that are not encrypted. */
   readonly prefix: Uint8Array;
   /** Names what encrypts new values, without revealing a secret. */
-  readonly form: string;
+  readonly writeConfiguration: string;
   /** `key` is the key of the value in the store. Throws when values cannot be encrypted at present. */
   encrypt(value: Uint8Array, key: string): Uint8Array;
   /** A promise when something must be fetched first. Throws or rejects with the reason if the value is unreadable. */
@@ -32,7 +32,7 @@ export const isEncrypted = (value: Uint8Array): boolean =>
 /** Leaves values as they are. */
 export const identity: Transformer = {
   prefix: new Uint8Array(0),
-  form: "identity",
+  writeConfiguration: "identity",
   encrypt: (value) => value,
   decrypt(value) {
     if (isEncrypted(value)) throw new Error("identity transformer tried to read encrypted data");
@@ -53,7 +53,7 @@ export function keyedTransformer(prefix: string, keys: readonly NamedCipher[]): 
   const first = heads[0]!;
   return {
     prefix: start,
-    form: `${prefix}${keys[0]!.name}`,
+    writeConfiguration: `${prefix}${keys[0]!.name}`,
     encrypt: (value, key) => first.cipher.seal(value, first.head, key),
     decrypt(value, key) {
       const found = heads.filter(({ head }) => startsWith(value, head));

@@ -97,7 +97,7 @@ export class KmsTransformer implements Transformer {
     return this.#problem;
   }
 
-  get form(): string {
+  get writeConfiguration(): string {
     return `kms:${this.#name}:${this.#seed?.keyId ?? ""}`;
   }
 
