@@ -4,8 +4,8 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kubernetesVersion } from "#app/index.ts";
 import { readNodeFile } from "#app/config/node-file.ts";
-import { versionObstacle } from "#app/upgrade/binaries.ts";
-import { readState } from "#app/upgrade/state.ts";
+import { versionObstacle } from "#cluster/upgrade/binaries.ts";
+import { readState } from "#cluster/upgrade/state.ts";
 import { decodeRecords, ringKey } from "#apiserver/encryption/key-records.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { cidrOf, formats } from "#lib/base/index.ts";
@@ -22,7 +22,7 @@ test("docs/upgrade.md lists every format with its versions", () => {
 });
 
 test("the code takes every version from the table", () => {
-  const files = [...new Bun.Glob("src/{app,apiserver,node,store}/**/*.ts").scanSync()];
+  const files = [...new Bun.Glob("src/{app,apiserver,cluster,node,store}/**/*.ts").scanSync()];
   const sources = files.filter((file) => !file.endsWith(".test.ts")).map((file) => readFileSync(file, "utf8"));
   const used = sources.flatMap((text) => [...text.matchAll(/\bformats\.(\w+)\.writes|refuseNewerFormat\("(\w+)"/g)]);
   const names = new Set(["clusterApi", ...used.map(([, written, checked]) => written ?? checked)]);

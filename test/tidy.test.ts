@@ -14,6 +14,7 @@ const layers: Record<string, readonly string[]> = {
   "lib/protobuf": [],
   "lib/socket": ["lib/base"],
   "lib/websocket": ["lib/base"],
+  "lib/router": [],
   "lib/acme": ["lib/base"],
   "lib/http": ["lib/socket", "lib/base"],
   "lib/log-file": ["lib/base"],
@@ -110,6 +111,42 @@ const layers: Record<string, readonly string[]> = {
   "node/announcer": ["api/client", "api", "lib/linux", "lib/netlink", "lib/base"],
   "node/dns": ["api/client", "api", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
 
+  "cluster/certificates": ["api/client", "store/cluster", "store/mvcc", "lib/pki", "lib/base"],
+  "cluster/membership": [
+    "cluster/certificates",
+    "api/client",
+    "api",
+    "store/cluster",
+    "store/member",
+    "store/mvcc",
+    "lib/pack",
+    "lib/pki",
+    "lib/base",
+  ],
+  "cluster/upgrade": [
+    "cluster/membership",
+    "api/client",
+    "api",
+    "store/cluster",
+    "store/member",
+    "store/mvcc",
+    "lib/base",
+  ],
+  "cluster/api": [
+    "cluster/upgrade",
+    "cluster/membership",
+    "cluster/certificates",
+    "apiserver",
+    "api/client",
+    "api",
+    "store/cluster",
+    "store/member",
+    "store/mvcc",
+    "lib/pki",
+    "lib/router",
+    "lib/base",
+  ],
+
   "lab/sim": ["store/member", "store/raft", "store/mvcc", "lib/base"],
   "lab/chaos": ["lab/sim", "store/etcd", "store/mvcc", "lib/linux", "lib/netlink", "lib/pack", "lib/base"],
   "lab/hollow": ["api/client", "api", "lib/base"],
@@ -131,6 +168,11 @@ const layers: Record<string, readonly string[]> = {
   app: ["*"],
   cli: [
     "app",
+    "cluster/api",
+    "cluster/upgrade",
+    "cluster/membership",
+    "cluster/certificates",
+    "lib/pki",
     "lab/sim",
     "lab/chaos",
     "lab/bench",
@@ -149,6 +191,24 @@ const layers: Record<string, readonly string[]> = {
   ],
 };
 
+/** The folders of src/app. Each may import only those above it. The files directly in src/app come last. */
+const appFolders: readonly string[] = [
+  "config",
+  "components",
+  "trial",
+  "admin-socket",
+  "preflight",
+  "checks",
+  "subprocesses",
+  "common",
+  "worker",
+  "server",
+  "leader",
+  "offline",
+  "install",
+  "envtest",
+];
+
 /**
  * The files with I/O, as globs below src/. Only these may use the system's clock, random numbers, disk, sockets and
  * processes. All other files also run in the simulator, and on Deno and Node.
@@ -165,12 +225,15 @@ const filesWithIo: readonly string[] = [
   "apiserver/outbound/{http-transport,http-upgrade,kubelet-connector}.ts",
   "app/**",
   "cli/**",
+  "cluster/certificates/certificate-source.ts",
+  "cluster/membership/join-client.ts",
+  "cluster/upgrade/{binaries,binary-store,follower,state}.ts",
   "control/autoscaler/providers/**",
   "dashboard/browser/**",
   "lab/bench/{control-plane,store,usage}.ts",
   "lab/chaos/**",
   "lab/sim/{run,simulate}.ts",
-  "lib/base/{crc32,io,reopen-listener}.ts",
+  "lib/base/{crc32,io,private-file,reopen-listener}.ts",
   "lib/grpc/sockets/**",
   "lib/http/sockets/**",
   "lib/linux/**",
@@ -299,12 +362,23 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("there are no circular imports, also not of types", () => {
-    const staticImports = ({ path, text }: SourceFile) =>
-      [...stripComments(text).matchAll(/\b(?:from|^import)\s*"([.#][^"]+)"/gm)].map(([, specifier = ""]) =>
-        resolveImport(path, specifier),
-      );
-    expect(circlesIn(new Map(production.map((file) => [file.path, staticImports(file)])))).toEqual([]);
+  test("there are no circular imports, also not of types or dynamic ones", () => {
+    expect(circlesIn(new Map(production.map(({ path, imports }) => [path, imports])))).toEqual([]);
+  });
+
+  test("the folders of src/app import only those that come before them", () => {
+    const rankOf = (path: string): number => {
+      const [folder = "", ...below] = path.split("/").slice(2);
+      return below.length === 0 ? appFolders.length : appFolders.indexOf(folder);
+    };
+    const files = production.filter(({ folder }) => folder === "app");
+    expect(files.filter(({ path }) => rankOf(path) < 0).map(({ path }) => path)).toEqual([]);
+    const wrong = files.flatMap(({ path, imports }) =>
+      imports
+        .filter((target) => folderOf(target) === "app" && rankOf(target) > rankOf(path))
+        .map((target) => `${path} imports ${target}`),
+    );
+    expect(wrong).toEqual([]);
   });
 
   test("only the listed files use the system's clock, random numbers, disk, sockets and processes", () => {

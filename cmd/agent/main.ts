@@ -19,7 +19,7 @@ function start(): Promise<unknown> {
     case "volume":
       return import("#node/kubelet/entry.ts").then((module) => module.runOperation(rest));
     case "part":
-      return import("#app/processes/entry.ts").then((module) => module.runPart(rest));
+      return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(rest));
     default:
       return import("#cli/index.ts").then((module) => module.main(process.argv.slice(2)));
   }

@@ -4,20 +4,19 @@ import { unknownPath } from "#api/index.ts";
 import type { Clock } from "#lib/base/index.ts";
 import { prometheusType } from "#lib/metrics/index.ts";
 import type { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
-import { readBody, type Handler, type RequestContext } from "./context.ts";
+import { type Handler, readBody, type RequestContext } from "./context.ts";
+import { discoveryRoot } from "./discovery/discovery-root.ts";
 import {
   apiGroup,
   apiResourceList,
-  versionsOf,
   type DiscoverySource,
   type RemoteResources,
+  versionsOf,
 } from "./discovery/documents.ts";
-import { discoveryRoot } from "./discovery/discovery-root.ts";
 import { type HealthCheck, HealthChecks } from "./discovery/health.ts";
-import { respondV2, type OpenApiHandlers } from "./discovery/openapi.ts";
+import { type OpenApiHandlers, respondV2 } from "./discovery/openapi.ts";
 import { jsonResponse } from "./handlers/response/responses.ts";
-import type { ApiServerOptions } from "./options.ts";
-import type { VersionInfo } from "./types.ts";
+import type { ExtensionRequest, VersionInfo } from "./types.ts";
 
 export interface NonResourcePathsOptions {
   readonly clock: Clock;
@@ -29,7 +28,7 @@ export interface NonResourcePathsOptions {
   readonly metrics: () => Promise<string>;
   readonly tokens: ServiceAccountTokens;
   readonly openApi: OpenApiHandlers;
-  readonly extension: ApiServerOptions["extension"];
+  readonly extension: ((request: ExtensionRequest) => Promise<Response>) | undefined;
 }
 
 type PathParameters = Readonly<Record<string, string>>;

@@ -7,12 +7,13 @@ import type { AdmissionSettings } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { HealthCheck } from "./discovery/health.ts";
-import type { Transport } from "./outbound/http-transport.ts";
-import type { TaskRunner } from "./offload/offloader.ts";
 import type { Limits } from "./limits.ts";
+import type { TaskRunner } from "./offload/offloader.ts";
+import type { Transport } from "./outbound/http-transport.ts";
 import type { FieldTracking } from "./registry/field-owners.ts";
 import type { Sites } from "./sites.ts";
 import type {
+  ApiServer,
   CertificateUser,
   ExtensionRequest,
   FrontProxy,
@@ -42,8 +43,11 @@ export interface ApiServerOptions {
    * Whether other API servers use the same store: their endpoints are then set by `publishEndpoints`. Default false.
    */
   readonly isOneOfSeveral?: boolean;
-  /** Handles paths below `/kubun/`, which are authorized like all others. */
-  readonly extension?: (request: ExtensionRequest) => Promise<Response>;
+  /**
+   * Makes the handler of the paths below `/kubun/`, which are authorized like all others. The handler may send requests
+   * to `server`.
+   */
+  readonly extension?: (server: Pick<ApiServer, "handle">) => (request: ExtensionRequest) => Promise<Response>;
   /** Static sites, which are served without credentials. */
   readonly sites?: Sites;
   /** Default: `defaultAccess`. */

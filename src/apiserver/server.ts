@@ -1,15 +1,16 @@
 /** The API server: its parts joined, its start and its end. `create-parts.ts` builds most of them. */
-import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
-import type { LeaderKey } from "#store/mvcc/index.ts";
 import { unauthorized } from "#api/index.ts";
+import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
 import { formatCacheMetrics, Registry } from "#lib/metrics/index.ts";
-import { createAggregation, type Aggregation } from "./aggregation/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
+import { type Aggregation, createAggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
 import { noteResponse } from "./audit/bodies.ts";
 import { auditLinks } from "./audit/links.ts";
-import { adoptServiceAddresses } from "./bootstrap/service-addresses.ts";
+import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { bootstrapPolicy } from "./authz/bootstrap-policy.ts";
-import { bootstrap, publishEndpoints, type BootstrapOptions } from "./bootstrap/bootstrap.ts";
+import { bootstrap, type BootstrapOptions, publishEndpoints } from "./bootstrap/bootstrap.ts";
+import { adoptServiceAddresses } from "./bootstrap/service-addresses.ts";
 import { chain, compose, itemChain, refusalChain } from "./chain.ts";
 import { createContext, type Handler } from "./context.ts";
 import { createParts } from "./create-parts.ts";
@@ -18,15 +19,14 @@ import { serverChecks } from "./discovery/health.ts";
 import { createOpenApi } from "./discovery/openapi.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
-import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
 import { handleResource } from "./handlers/resource.ts";
-import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { overWebSocket } from "./handlers/response/over-websocket.ts";
 import type { ServerParts } from "./handlers/server-parts.ts";
 import { handleBatch, isBatch } from "./handlers/write/batch.ts";
-import { createNonResourcePaths } from "./non-resource-paths.ts";
+import { createNonResourcePaths, type NonResourcePathsOptions } from "./non-resource-paths.ts";
 import type { ApiServerOptions } from "./options.ts";
 import { startPeriodicTasks } from "./periodic-tasks.ts";
+import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
 import { timeLimit } from "./time-limit.ts";
 import type { ApiServer } from "./types.ts";
 
@@ -49,14 +49,16 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   const flowControl = createFlowControl(parts);
   const aggregation = createAggregation({ ...parts, frontProxy: options.frontProxy });
   followDefinitions(parts);
-  const { serve, refuse } = createHandlers(options, state, { parts, flowControl, aggregation });
+  const handle: ApiServer["handle"] = (request, user, leaderKey) =>
+    serve(createContext(parts, request, { user, leaderKey, isUpgradable: false }));
+  const extension = options.extension?.({ handle });
+  const { serve, refuse } = createHandlers(options, state, { parts, flowControl, aggregation, extension });
   const stopPeriodicTasks = startPeriodicTasks(parts);
   const start = startCluster(options, state, { parts, aggregation });
 
   return {
     ready: start.ready,
-    handle: (request, user, leaderKey) =>
-      serve(createContext(parts, request, { user, leaderKey, isUpgradable: false })),
+    handle,
     refuse: (request) =>
       refuse(createContext(parts, request, { user: undefined, leaderKey: undefined, isUpgradable: false })),
     async upgrade(request, user) {
@@ -92,6 +94,7 @@ interface JoinedParts {
   readonly parts: ServerParts;
   readonly flowControl: FlowControl;
   readonly aggregation: Aggregation;
+  readonly extension: NonResourcePathsOptions["extension"];
 }
 
 /**
@@ -100,10 +103,10 @@ interface JoinedParts {
 function createHandlers(
   options: ApiServerOptions,
   state: ServerState,
-  { parts, flowControl, aggregation: { aggregator } }: JoinedParts,
+  { parts, flowControl, aggregation: { aggregator }, extension }: JoinedParts,
 ): { readonly serve: Handler; readonly refuse: Handler } {
   const { world, limits, cache, objects, versions, metrics, authorizer, tokens, access } = parts;
-  const { advertise, version, extension, moreMetrics, audit } = options;
+  const { advertise, version, moreMetrics, audit } = options;
   const respondToPath = createNonResourcePaths({
     discovery: {
       catalogue: versions,

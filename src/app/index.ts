@@ -1,66 +1,53 @@
-/** Loads little. The parts of a node are loaded when one is started. */
-import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
-import type { ControlAnswer, ControlParameters, ControlTarget } from "./control/client.ts";
-import type { ControlMethods } from "./control/methods.ts";
-import type { Finding } from "./checks/finding.ts";
-import type { NodeReport, RunningNode } from "./node.ts";
-import type { CertificateList } from "./certificates/certificate-list.ts";
+/** Loads little. The components of a node are loaded when one is started. */
 import type { Backup } from "#store/backup/index.ts";
+import type { AdminAnswer, AdminParameters, AdminTarget } from "./admin-socket/client.ts";
+import type { AdminMethods } from "./admin-socket/methods.ts";
+import type { Finding } from "./checks/finding.ts";
+import type { Environment } from "./components/component.ts";
+import type { NodeConfig, NodeSettings } from "./config/node-config.ts";
+import type { RunningNode } from "./node.ts";
 import type { RecoveryReport } from "./offline/recover.ts";
-import type { RestoreOutcome } from "./offline/restore.ts";
 import type { ResetOptions, ResetOutcome } from "./offline/reset.ts";
+import type { RestoreOutcome } from "./offline/restore.ts";
 
 export type { NodeConfig, NodeSettings } from "./config/node-config.ts";
 export type { EncryptionStatus } from "#apiserver/encryption/index.ts";
-export type { AgentStatus, ReplicaStatus } from "./control/methods.ts";
+export type { AgentStatus, ReplicaStatus } from "./admin-socket/methods.ts";
 export { type NodeFile, readNodeFile } from "./config/node-file.ts";
-export type { MemberInfo } from "./membership/member-info.ts";
-export type { CertificateList } from "./certificates/certificate-list.ts";
 export type { Finding } from "./checks/finding.ts";
 export type { NodeCheck } from "./checks/index.ts";
 export { clockDifferenceMsMax } from "./checks/limits.ts";
-export { purposeOf } from "./certificates/purposes.ts";
-export type { TokenInfo } from "./membership/token-handlers.ts";
 export { dataPaths, defaultDataDirectory } from "./config/paths.ts";
-export { architecture, gitCommit, kubernetesVersion, kubunVersion, userAgent } from "./version.ts";
-export type { EndReason, NodeReport, RunningNode } from "./node.ts";
+export { architecture, gitCommit, kubernetesVersion, kubunVersion, userAgent } from "./config/version.ts";
+export type { EndReason } from "./common/node.ts";
 
 export async function resolveConfig(settings: NodeSettings, peer?: string): Promise<NodeConfig> {
   return (await import("./config/config.ts")).resolveConfig(settings, peer);
 }
 
-export async function askControl<Name extends keyof ControlMethods>(
-  target: ControlTarget,
+export async function askAgent<Name extends keyof AdminMethods>(
+  target: AdminTarget,
   method: Name,
-  ...request: ControlParameters<Name>
-): Promise<ControlAnswer<Name>> {
-  return (await import("./control/client.ts")).askControl(target, method, ...request);
+  ...request: AdminParameters<Name>
+): Promise<AdminAnswer<Name>> {
+  return (await import("./admin-socket/client.ts")).askAgent(target, method, ...request);
 }
 
 export async function checkMachine(config: NodeConfig, peer?: string): Promise<readonly Finding[]> {
   return (await import("./checks/index.ts")).checkMachine(config, peer);
 }
 
-export async function startNode(config: NodeConfig, report: NodeReport): Promise<RunningNode> {
-  return (await import("./node.ts")).startNode(config, report);
+export async function startNode(config: NodeConfig, print: Environment["print"]): Promise<RunningNode> {
+  return (await import("./node.ts")).startNode(config, print);
 }
 
-/** `directory`: the folder `pki`. */
-export async function readNodeCertificates(directory: string, nodeName: string): Promise<CertificateList> {
-  const node = (await import("./certificates/node-certificates.ts")).describeNode(directory, nodeName);
-  const { certificateWarnings } = await import("./certificates/certificate-warnings.ts");
-  return { nodes: [node], replacements: [], warnings: certificateWarnings(node, Date.now()) };
-}
-
-export { isOnTrial, provenExitCode } from "./upgrade/trial-protocol.ts";
-export type { UpgradeStatus } from "./upgrade/handlers.ts";
-export type { Binary, Upgrade } from "./upgrade/records.ts";
+export { isOnTrial, provenExitCode } from "./trial/trial-protocol.ts";
 
 export const loadInstall = () => import("./install/install.ts");
 export const loadUninstall = () => import("./install/uninstall.ts");
-export const loadUpgrade = () => import("./upgrade/for-commands.ts");
+export const loadTrial = () => import("./trial/trial.ts");
 
-export { countFailure, restartDelayMs } from "./supervision/restart-delay.ts";
+export { countFailure, restartDelayMs } from "./components/restart-delay.ts";
 export { s3FromEnvironment } from "./config/s3-settings.ts";
 
 export async function restoreNode(

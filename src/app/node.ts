@@ -3,152 +3,84 @@
  * `node.json`. Later starts use that file.
  */
 import { join } from "node:path";
-import { formats, type World } from "#lib/base/index.ts";
-import { createSystemWorld, systemRandom } from "#lib/base/io.ts";
+import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
+import { joinCluster, UnansweredJoin } from "#cluster/membership/index.ts";
+import { formats, type IpFamily, joinHostPort, type World } from "#lib/base/index.ts";
+import { createSystemWorld, systemRandom, writePrivate } from "#lib/base/io.ts";
 import { setOutOfMemoryScore } from "#lib/linux/io.ts";
-import type { ServerAddress } from "#store/cluster/index.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
+import type { JoinAnswer, JoinRequest } from "#store/cluster/index.ts";
 import { randomIdentity } from "#store/member/index.ts";
-import { localServer } from "./config/addresses.ts";
-import type { NodeConfig } from "./config/node-config.ts";
+import { endNode, type EndReason, nodeIdentity } from "./common/node.ts";
+import type { Environment } from "./components/component.ts";
+import { handleUncaughtErrors } from "./components/escaped-errors.ts";
+import { ComponentRunner } from "./components/runner.ts";
+import { localServer, nodeAddress } from "./config/addresses.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { joinCluster, UnansweredJoin } from "./membership/join-client.ts";
-import { joiningKeys, removeWorkerKeys } from "./membership/worker-certificates.ts";
-import {
-  type NodeFile,
-  type NodeFileCluster,
-  readMachineId,
-  readNodeFile,
-  writeNodeFile,
-  writePrivate,
-} from "./config/node-file.ts";
-import { RunningParts } from "./running-parts.ts";
-import { releaseMemoryWhenIdle } from "./supervision/release-memory.ts";
-import { Supervisor } from "./supervision/supervisor.ts";
-import type { TrialEnd } from "./upgrade/trial-protocol.ts";
-import { type DataPaths, dataPaths } from "./config/paths.ts";
-import { type PreflightResult, preflight, usesDataplane } from "./preflight/preflight.ts";
-
-/**
- * Why a node must stop: it has `left` its cluster. Or it must start again, because it was `promoted` from worker to
- * server, its certificates were `renewed`, or a part `failed` that cannot be restarted alone. In an upgrade, it
- * makes way for the `trial` of another program; on trial it ends as `proven` or `rejected`.
- */
-export type EndReason = "left" | "promoted" | "renewed" | "failed" | "trial" | TrialEnd;
-
-/** Receives each part that has started. `agent up` prints them. */
-export interface NodeReport {
-  readonly onPart: (name: string, value: string) => void;
-}
+import type { JoinConfig, NodeConfig } from "./config/node-config.ts";
+import { type NodeFile, type NodeFileCluster, readMachineId, readNodeFile, writeNodeFile } from "./config/node-file.ts";
+import { NodeIdentity } from "./config/node-identity.ts";
+import { dataPaths, type DataPaths } from "./config/paths.ts";
+import { kubernetesVersion } from "./config/version.ts";
+import { preflight, type PreflightResult, usesDataplane } from "./preflight/preflight.ts";
+import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
 
 export interface RunningNode {
   readonly role: "server" | "worker";
   readonly over: Promise<EndReason>;
-  /** Stops all parts. Containers, rules and devices stay. */
+  /** Stops all components. Containers, rules and devices stay. */
   stop(): Promise<void>;
 }
 
-/** What servers and workers need to start. */
-export interface StartContext {
-  /** Settings of the cluster replace those of the flags. */
-  readonly config: NodeConfig;
-  readonly paths: DataPaths;
-  readonly world: World;
-  /** `node.json` at the start. */
-  readonly node: NodeFile;
-  /** The data directory was empty. */
-  readonly isFirstStart: boolean;
-  readonly parts: RunningParts;
-  readonly supervisor: Supervisor;
-  readonly report: NodeReport;
-  /** `node.json` at present. The functions below change it. */
-  nodeFile(): NodeFile;
-  setPodCidr(podCidr: string): void;
-  setServers(servers: readonly ServerAddress[]): void;
-  /** The node has left its cluster. */
-  setLeft(): void;
-  /** At the next start, the node is a server. */
-  setServer(memberId: number): void;
-  /** The parts of this node use certificates that were replaced. */
-  setRenewed(): void;
-  readonly stopForUpgrade: (why: "trial" | TrialEnd) => void;
-}
+/** Each role loads only its own code. */
+const componentsOf = {
+  server: async () => (await import("./server.ts")).serverComponents,
+  worker: async () => (await import("./worker.ts")).workerComponents,
+};
 
-export async function startNode(given: NodeConfig, report: NodeReport): Promise<RunningNode> {
+/** `print` receives the lines that say what has started. A first start that fails removes everything that it has made. */
+export async function startNode(given: NodeConfig, print: Environment["print"]): Promise<RunningNode> {
   const world = createSystemWorld({ level: given.logLevel });
   const paths = dataPaths(given.dataDirectory);
   const checked = await preflight(given);
   // Upstream's kubelet has this score, too. Containers get scores of their own.
   setOutOfMemoryScore(-999);
 
-  const parts = new RunningParts(world);
-  parts.add("claim", async () => checked.release());
+  const stack = new AsyncDisposableStack();
+  stack.defer(checked.release);
   const over = Promise.withResolvers<EndReason>();
-  const supervisor = new Supervisor({
-    world,
-    onUnknown(error) {
-      world.log.error("an unexpected error", { error });
-      over.resolve("failed");
-    },
-  });
-  const ignoreErrors = supervisor.handleUncaughtErrors();
-  parts.add("supervisor", async () => ignoreErrors());
+  const failed = Promise.withResolvers<Error>();
+  const onFatal = (error: unknown): void => {
+    world.log.error("an unexpected error", { error });
+    over.resolve("failed");
+    failed.resolve(new Error("the node did not start; the log says why"));
+  };
+  stack.defer(handleUncaughtErrors(onFatal));
   try {
-    const node = readNodeFile(paths.node) ?? (await newNode(given, paths));
-    const config = { ...given, ...node.cluster.settings };
-    // Written before anything else is made, so that `agent reset` can undo an incomplete first start.
-    writeNodeFile(paths.node, node);
-    const { isFirstStart } = checked;
-    const context = contextOf({ config, paths, world, node, isFirstStart, parts, supervisor, report }, over.resolve);
-    const { role } = node.cluster;
-    const start = async (): Promise<void> => {
-      if (role === "worker") return (await import("./worker.ts")).startWorker(context);
-      await (await import("./server.ts")).startServer(context);
-      removeWorkerKeys(paths.pki);
-    };
-    const failed = new Promise<never>((_, reject) => {
-      void over.promise.then((why) => {
-        if (why === "failed") reject(new Error("the node did not start; the log says why"));
-      });
-    });
-    await Promise.race([start(), failed]);
+    const file = readNodeFile(paths.node) ?? (await newNode(world, given, paths));
+    // It is written before anything else is made, so that `agent reset` can undo an incomplete first start.
+    writeNodeFile(paths.node, file);
+    const { role, settings } = file.cluster;
+    const config = { ...given, ...settings };
+    const runner = new ComponentRunner({ place: "agent", environment: { world, config, paths, print }, onFatal });
+    stack.defer(() => runner.stop());
+    runner.provide(nodeIdentity, new NodeIdentity(paths.node, { ...file, ...fileOf(config, file.cluster) }, checked));
+    runner.provide(endNode, over.resolve);
+    const components = await componentsOf[role]();
+    const failure = await Promise.race([runner.start(components), failed.promise]);
+    if (failure !== undefined) throw failure;
+    if (role === "server") removeWorkerKeys(openPkiFolder(paths.pki));
     releaseMemoryWhenIdle();
-    return { role, over: over.promise, stop: () => parts.stop() };
+    return { role, over: over.promise, stop: () => stack.disposeAsync() };
   } catch (error) {
-    await parts.stop();
+    await stack.disposeAsync();
     if (checked.isFirstStart) await undo(given, checked, world);
     throw error;
   }
 }
 
-function contextOf(
-  of: Pick<StartContext, "config" | "paths" | "world" | "node" | "isFirstStart" | "parts" | "supervisor" | "report">,
-  onOver: (why: EndReason) => void,
-): StartContext {
-  let current: NodeFile = { ...of.node, ...fileOf(of.config, of.node.cluster) };
-  const change = (next: NodeFile): void => {
-    if (JSON.stringify(next) === JSON.stringify(current)) return;
-    current = next;
-    writeNodeFile(of.paths.node, current);
-  };
-  return {
-    ...of,
-    nodeFile: () => current,
-    setPodCidr: (nodePodCidr) => change({ ...current, nodePodCidr }),
-    setServers: (servers) => change({ ...current, cluster: { ...current.cluster, servers } }),
-    setLeft: () => {
-      change({ ...current, cluster: { ...current.cluster, hasLeft: true } });
-      onOver("left");
-    },
-    setServer: (memberId) => {
-      change({ ...current, cluster: { ...current.cluster, role: "server", memberId } });
-      onOver("promoted");
-    },
-    setRenewed: () => onOver("renewed"),
-    stopForUpgrade: onOver,
-  };
-}
-
-async function newNode(config: NodeConfig, paths: DataPaths): Promise<NodeFile> {
+/** Founds a cluster, or joins the one that `config` names. */
+async function newNode(world: World, config: NodeConfig, paths: DataPaths): Promise<NodeFile> {
   const machineId = readMachineId();
   const machine = machineId === undefined ? {} : { machineId };
   if (config.join === undefined) {
@@ -166,16 +98,34 @@ async function newNode(config: NodeConfig, paths: DataPaths): Promise<NodeFile> 
       ...machine,
     });
   }
-  const keys = joiningKeys(paths.pki);
-  const answer = await joinCluster(config, config.join, keys).catch((error: unknown) => {
-    if (keys.areNew && !(error instanceof UnansweredJoin)) removeWorkerKeys(paths.pki);
-    throw error;
-  });
+  const answer = await askToJoin(world, config, config.join);
   const { role, clusterId, memberId, settings, servers, files } = answer;
   if (role === "server") checkStore(config, memberId);
   for (const [path, text] of Object.entries(files)) writePrivate(join(paths.root, path), text);
   const cluster: NodeFileCluster = { clusterId, role, memberId, isFounder: false, settings, servers, ...machine };
   return fileOf({ ...config, ...settings }, cluster);
+}
+
+async function askToJoin(world: World, config: NodeConfig, { peer, token }: JoinConfig): Promise<JoinAnswer> {
+  const folder = openPkiFolder(dataPaths(config.dataDirectory).pki);
+  const keys = joiningKeys(folder);
+  const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
+    const address = nodeAddress(config, families);
+    return {
+      name: config.nodeName,
+      wants: config.role,
+      address,
+      apiPort: config.apiPort,
+      zone: config.labels["topology.kubernetes.io/zone"] ?? "",
+      peerAddress: joinHostPort(address, config.peerPort),
+    };
+  };
+  try {
+    return await joinCluster({ world, peer, token, keys, version: kubernetesVersion, describeNode });
+  } catch (error) {
+    if (keys.areNew && !(error instanceof UnansweredJoin)) removeWorkerKeys(folder);
+    throw error;
+  }
 }
 
 /** All servers of a cluster must use the same kind of store. */

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { architecture } from "#app/index.ts";
-import { sha256OfFile } from "#app/upgrade/binaries.ts";
+import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";
 import { cannotRun } from "../support/skip.ts";

@@ -2,8 +2,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { architecture, type UpgradeStatus } from "#app/index.ts";
-import { sha256OfFile } from "#app/upgrade/binaries.ts";
+import { architecture } from "#app/index.ts";
+import type { UpgradeStatus } from "#cluster/api/index.ts";
+import { sha256OfFile } from "#cluster/upgrade/binaries.ts";
 import { Segment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { testFolder } from "../support/test-folder.ts";

@@ -5,6 +5,10 @@
 import { expect, test } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { resolveConfig } from "#app/config/config.ts";
+import { dataPaths } from "#app/config/paths.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { testFolder } from "../support/test-folder.ts";
 
 const root = join(import.meta.dir, "../..");
@@ -122,6 +126,28 @@ test("the scheduler plugin refuses and prefers nodes, and its events wake pods",
 test("the flag is part of the command line and of the configuration", async () => {
   const child = Bun.spawnSync([bun, "cmd/agent/main.ts", "up", "--help"], { cwd: copy });
   expect(child.stdout.toString()).toContain("--pid-file <file>");
-  const { resolveConfig } = await import(join(copy, "src/app/config/config.ts"));
-  expect(resolveConfig({ pidFile: "/run/agent.pid" })).toMatchObject({ pidFile: "/run/agent.pid" });
+  const withFlag = await import(join(copy, "src/app/config/config.ts"));
+  expect(withFlag.resolveConfig({ pidFile: "/run/agent.pid" })).toMatchObject({ pidFile: "/run/agent.pid" });
+});
+
+test("the component starts after what it needs, and reports its health", async () => {
+  const load = (path: string) => import(join(copy, "src/app", path));
+  const { serverComponents } = await load("server.ts");
+  const { revisionLog } = await load("server/revision-log.ts");
+  const { store } = await load("server/store.ts");
+  const { ComponentRunner }: typeof import("#app/components/runner.ts") = await load("components/runner.ts");
+  expect(serverComponents.indexOf(revisionLog)).toBeGreaterThan(serverComponents.indexOf(store));
+
+  const world = createFakeWorld();
+  const storage = createMemoryStorage(world);
+  const environment = { world, config: resolveConfig({}), paths: dataPaths(copy), print: () => undefined };
+  const runner = new ComponentRunner({ place: "agent", environment, onFatal: () => undefined });
+  runner.provide(store, { storage });
+  await runner.start([revisionLog]);
+  await world.advance(60_000);
+  expect(world.logs.map(({ message }) => message)).toEqual(["the store goes on"]);
+  await storage.close();
+  await world.advance(60_000);
+  expect(await runner.status()).toMatchObject([{ problem: expect.stringContaining("the store cannot be read") }]);
+  await runner.stop();
 });

@@ -1,11 +1,11 @@
 /** `agent check` on one machine: for the command itself, and for the kubelet, which answers it for its node. */
 import { request } from "node:https";
 import type { Node } from "#api/types/core.v1.ts";
+import { askAgent } from "../admin-socket/client.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";
 import { peerAddress } from "../config/read-flag.ts";
-import { askControl } from "../control/client.ts";
 import { failed, type Finding, ok, runChecks, skipped, type Verdict } from "./finding.ts";
 import { clockDifferenceMsMax } from "./limits.ts";
 import { machineChecks } from "./machine.ts";
@@ -17,7 +17,7 @@ export async function checkMachine(given: NodeConfig, peer?: string): Promise<re
   const file = readNodeFile(dataPaths(dataDirectory).node);
   const join = peer === undefined ? undefined : { peer: peerAddress(peer, "--join"), token: "" };
   const config = { ...given, ...file?.cluster.settings, ...(join && { join }) };
-  const status = file && askControl({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
+  const status = file && askAgent({ dataDirectory, signal: AbortSignal.timeout(5000) }, "status");
   const node = (await status?.then(() => "running" as const).catch(() => "stopped" as const)) ?? "new";
   const servers = join ? [{ ...join.peer, node: join.peer.address, purpose: "API server" }] : apiServersOf(file);
   const checks = {

@@ -3,10 +3,10 @@ import type { Node } from "#api/types/core.v1.ts";
 import { addressAt, cidrOf, familyOf, joinHostPort } from "#lib/base/index.ts";
 import { RouteSocket } from "#lib/netlink/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { tryConnect } from "../parts/try-connect.ts";
 import { type Check, failed, ok, orElse, type Verdict } from "./finding.ts";
 import { lookUp } from "./machine.ts";
 import { answerWithinMs, isPacketDelivered } from "./probes.ts";
+import { tryConnect } from "./try-connect.ts";
 
 export interface Endpoint {
   readonly node: string;

@@ -1,17 +1,19 @@
 /** The addresses of a node, for its own clients, for pods and for other nodes. */
 import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import { nodePrefixLength } from "#api/index.ts";
 import {
   anyAddress,
   cidrsOf,
   familyOf,
+  formatCidr,
   formatIpBytes,
   type IpFamily,
   isLoopbackIp,
   joinHostPort,
 } from "#lib/base/index.ts";
-import type { NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
+import type { NodeConfig } from "./node-config.ts";
 
 export interface Addresses {
   /** For clients on this machine. */
@@ -107,4 +109,11 @@ function unfitIpv6Addresses(): readonly string[] {
     const isFit = scope === "00" && (Number.parseInt(flags, 16) & unfitFlags) === 0;
     return isFit ? [] : [formatIpBytes(Uint8Array.fromHex(address))];
   });
+}
+
+/** The ranges that the IPAM controller gives the founding node: the first part of each range of the cluster. */
+export function firstNodeCidr(clusterCidr: string): string {
+  return cidrsOf(clusterCidr)
+    .map((range) => formatCidr({ ...range, prefixLength: nodePrefixLength(range) }))
+    .join();
 }

@@ -1,24 +1,24 @@
 /** Makes the configuration of a node from its flags and its `--config` file, and checks it. */
-import { familyOf } from "#lib/base/index.ts";
+import { auditPolicyKind } from "#apiserver/index.ts";
 import {
   parseSchedulerConfiguration,
   type SchedulerConfiguration,
   SchedulerConfigurationError,
 } from "#control/scheduler/index.ts";
-import { auditPolicyKind } from "#apiserver/index.ts";
+import { familyOf } from "#lib/base/index.ts";
 import { readAccessConfig } from "./access-config.ts";
 import { readAdmissionConfig } from "./admission-config.ts";
 import { checkBackupSchedule } from "./backup-schedule.ts";
 import { ConfigError } from "./config-error.ts";
-import { readConfigurationFile } from "./configuration-file.ts";
 import { readConfigFile, readYamlMap } from "./config-file.ts";
-import { type FlagValues, flagName, nodeFlags, parts, settingKey } from "./flags.ts";
+import { readConfigurationFile } from "./configuration-file.ts";
+import { features, flagName, type FlagValues, nodeFlags, settingKey } from "./flags.ts";
+import { containerLogLimits, kubeletPolicies } from "./kubelet-policies.ts";
+import type { DatastoreConfig, NodeConfig, NodeSettings } from "./node-config.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import { peerAddress } from "./read-flag.ts";
-import { containerLogLimits, kubeletPolicies } from "./kubelet-policies.ts";
 import { readRegistries } from "./registries-file.ts";
 import { s3FromEnvironment } from "./s3-settings.ts";
-import type { NodeConfig, DatastoreConfig, NodeSettings } from "./node-config.ts";
 
 /**
  * `peer`: the argument of `agent join`. Settings of the command line take precedence over those of the `config` file.
@@ -63,7 +63,7 @@ export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: s
 function apiOnly({ disabledAdmissionPlugins, enabledAdmissionPlugins }: FlagValues): Partial<FlagValues> {
   const more = enabledAdmissionPlugins.includes("ServiceAccount") ? [] : ["ServiceAccount"];
   return {
-    disabled: new Set(parts),
+    disabled: new Set(features),
     runtime: "simulated",
     disabledAdmissionPlugins: [...disabledAdmissionPlugins, ...more],
   };

@@ -10,11 +10,11 @@ import { accessFlags } from "./access-flags.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
 import { dataPaths, defaultDataDirectory, driverDirectoryOf, podLogsOf } from "./paths.ts";
-import * as read from "./read-flag.ts";
 import { podFlags } from "./pod-flags.ts";
 import { resourceFlags } from "./resource-flags.ts";
+import * as read from "./read-flag.ts";
 
-export const parts = [
+export const features = [
   "kubelet",
   "proxy",
   "dns",
@@ -47,7 +47,7 @@ const node = {
     flag: "--disable <parts>",
     description:
       "leave out kubelet, proxy, dns, scheduler, controllers, load-balancer, ingress, volume-snapshots, etcd, upgrade or web (dashboard and documentation); several with commas",
-    readList: (texts, flag) => new Set(texts.map((text) => read.choice(...parts).read(text, flag))),
+    readList: (texts, flag) => new Set(texts.map((text) => read.choice(...features).read(text, flag))),
   },
   isApiOnly: {
     flag: "--api-only",

@@ -2,9 +2,9 @@ import { createPrivateKey } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { dumpYaml } from "#api/index.ts";
-import { ConfigError } from "./config-error.ts";
-import { writePrivate } from "./node-file.ts";
+import { writePrivate } from "#lib/base/io.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
+import { ConfigError } from "./config-error.ts";
 
 export interface KubeconfigOptions {
   readonly server: string;

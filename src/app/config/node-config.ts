@@ -18,7 +18,8 @@ export interface NodeConfig extends FlagValues {
 
 export type RuntimeName = FlagValues["runtime"];
 
-export type Part = FlagValues["disabled"] extends ReadonlySet<infer Name> ? Name : never;
+/** `--disable` takes these names. */
+export type Feature = FlagValues["disabled"] extends ReadonlySet<infer Name> ? Name : never;
 
 /** An external etcd cluster. */
 export interface DatastoreConfig {

@@ -1,10 +1,11 @@
 /** `node.json`: settings of a node that cannot change after the first start, and what `agent reset` needs to know. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { refuseNewerFormat } from "#lib/base/index.ts";
+import { writePrivate } from "#lib/base/io.ts";
 import type { ClusterSettings, ServerAddress } from "#store/cluster/index.ts";
-import type { NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./config-error.ts";
+import type { NodeConfig } from "./node-config.ts";
 
 export interface NodeFile {
   /** The version of the data directory: of this file, and of all files there that state none of their own. */
@@ -133,13 +134,6 @@ export function readMachineId(): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** For certificates and keys. */
-export function writePrivate(path: string, text: string): void {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
-  renameSync(`${path}.new`, path);
 }
 
 /** Writes only changes, so that a node can start on a full disk. */

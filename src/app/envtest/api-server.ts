@@ -10,17 +10,16 @@ import { accessFlags } from "../config/access-flags.ts";
 import { auditFlags } from "../config/audit-flags.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { flagName, nodeFlags, settingKey } from "../config/flags.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 import type { NodeFlag } from "../config/node-flag.ts";
-import * as read from "../config/read-flag.ts";
-import { controllerUser, localClient } from "../identities.ts";
-import { loadAccess } from "../parts/access.ts";
-import { admissionSettings } from "../parts/admission.ts";
-import { startAudit } from "../parts/audit.ts";
-import { RunningParts } from "../running-parts.ts";
-import { versionInfo } from "../version.ts";
+import { versionInfo } from "../config/version.ts";
+import { loadAccess } from "../server/access.ts";
+import { admissionSettings } from "../server/admission.ts";
+import { openAudit } from "../server/audit.ts";
+import { controllerUser, localClient } from "../server/identities.ts";
 import type { Flags } from "./flags.ts";
+import * as read from "../config/read-flag.ts";
 
 /** kube-apiserver's names of the flags that `agent up` has, too. */
 const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
@@ -65,7 +64,7 @@ export async function serveApi(flags: Flags): Promise<void> {
   const privateKeyPem = fileOf("service-account-signing-key-file");
   const hostname = config.bind ?? "127.0.0.1";
   const world = createSystemWorld({ level: config.logLevel });
-  const audit = await startAudit({ config, world, parts: new RunningParts(world) });
+  const audit = (await openAudit(world, config))?.log;
   const apiServer = await createApiServer({
     world,
     resources,
@@ -91,7 +90,7 @@ export async function serveApi(flags: Flags): Promise<void> {
   startControllers({
     world,
     names: alwaysOnControllers,
-    clientFor: (name) => localClient(apiServer, { user: controllerUser(name), part: "kube-apiserver" }),
+    clientFor: (name) => localClient(apiServer, { user: controllerUser(name), userAgent: "kube-apiserver" }),
     options: { rootCa: "", clusterCidr: config.podCidr },
   });
   await listen(apiServer, { hostname, port: config.apiPort, tls, log: world.log });

@@ -2,17 +2,18 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
-import { readConfigFile } from "../config/config-file.ts";
+import { copyProgram, sha256OfFile } from "#cluster/upgrade/io.ts";
+import { writePrivate } from "#lib/base/io.ts";
+import { askAgent } from "../admin-socket/client.ts";
+import { agentCommand } from "../config/agent-command.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { readConfigFile } from "../config/config-file.ts";
 import { resolveConfig } from "../config/config.ts";
-import type { NodeConfig, NodeSettings } from "../config/node-config.ts";
 import { nodeFlags, settingKey } from "../config/flags.ts";
-import { checkNodeFile, readNodeFile, writePrivate } from "../config/node-file.ts";
+import type { NodeConfig, NodeSettings } from "../config/node-config.ts";
+import { checkNodeFile, readNodeFile } from "../config/node-file.ts";
 import type { NodeFlag } from "../config/node-flag.ts";
 import { dataPaths } from "../config/paths.ts";
-import { askControl } from "../control/client.ts";
-import { agentCommand } from "../parts/runtime.ts";
-import { copyProgram, sha256OfFile } from "../upgrade/binaries.ts";
 import { hasSystemd, isServiceActive, readJournal, systemctl } from "./systemd.ts";
 import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit, unitName } from "./unit.ts";
 
@@ -159,7 +160,7 @@ function writePublic(path: string, text: string): void {
 }
 
 const isAnswering = ({ dataDirectory }: NodeConfig): Promise<boolean> =>
-  askControl({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").then(
+  askAgent({ dataDirectory, signal: AbortSignal.timeout(10_000) }, "status").then(
     () => true,
     () => false,
   );

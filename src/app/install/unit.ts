@@ -1,5 +1,5 @@
 /** The systemd unit of a node, and where an installation keeps its files. */
-import { exitCodes } from "../supervision/exit-codes.ts";
+import { exitCodes } from "../components/exit-codes.ts";
 
 export const unitName = "kubun.service";
 

@@ -1,6 +1,7 @@
 /** `agent reset`: removes what a stopped node made on its machine: containers, mounts, devices, rules, and its data. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { removeLocalMachines } from "#control/autoscaler/providers/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { removeTree, unmountTree } from "#lib/linux/io.ts";
@@ -8,16 +9,16 @@ import { destroyDns } from "#node/dns/index.ts";
 import { destroyCsiMounts, destroyPodLogs, destroyPodsSocket } from "#node/kubelet/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
-import { clusterFamilies } from "../config/addresses.ts";
+import { clusterFamilies, firstNodeCidr } from "../config/addresses.ts";
+import { agentCommand } from "../config/agent-command.ts";
+import { ConfigError } from "../config/config-error.ts";
 import { resolveConfig } from "../config/config.ts";
 import type { RuntimeName } from "../config/node-config.ts";
-import { ConfigError } from "../config/config-error.ts";
-import { isWorkerKey } from "../membership/worker-certificates.ts";
-import { agentCommand, createNetwork, firstNodeCidr } from "../parts/runtime.ts";
 import { type NodeFile, readNodeFile } from "../config/node-file.ts";
-import { type DataPaths, dataPaths } from "../config/paths.ts";
+import { dataPaths, type DataPaths } from "../config/paths.ts";
 import { claimDataplane } from "../preflight/dataplane-claim.ts";
 import { refuseSecondAgent } from "../preflight/preflight.ts";
+import { createNetwork } from "../subprocesses/kubelet/runtime.ts";
 
 export interface ResetOptions {
   readonly dataDirectory: string;

@@ -2,30 +2,30 @@ import { describe, expect, test } from "bun:test";
 import {
   chmodSync,
   chownSync,
-  readFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   statSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { parseYamlDocuments } from "#api/index.ts";
-import { createFileDisk } from "#store/member/index.ts";
-import { resolveConfig } from "../config/config.ts";
-import type { NodeSettings } from "../config/node-config.ts";
-import { askControl } from "../control/client.ts";
-import { serveControlSocket } from "../control/socket.ts";
 import { createKey } from "#lib/pki/index.ts";
+import { createFileDisk } from "#store/member/index.ts";
+import { freePort } from "#test/support/free-ports.ts";
+import { cannotRun, noRoot } from "#test/support/skip.ts";
+import { testFolder } from "#test/support/test-folder.ts";
+import { askAgent } from "../admin-socket/client.ts";
+import { serveAdminSocket } from "../admin-socket/socket.ts";
+import { resolveConfig } from "../config/config.ts";
 import { formatKubeconfig, writeKubeconfig } from "../config/kubeconfig.ts";
+import type { NodeSettings } from "../config/node-config.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "../config/node-file.ts";
 import { dataPaths } from "../config/paths.ts";
+import { resetNode } from "../offline/reset.ts";
 import { listeningInodes } from "./port-owner.ts";
 import { preflight } from "./preflight.ts";
-import { resetNode } from "../offline/reset.ts";
-import { freePort } from "#test/support/free-ports.ts";
-import { testFolder } from "#test/support/test-folder.ts";
-import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const check = (dataDir: string, more: NodeSettings = {}) =>
   preflight(
@@ -188,24 +188,25 @@ test("who listens is read out of /proc/net/tcp", () => {
   expect([6443, 80, 81].map((port) => listeningInodes(text, port))).toEqual([["111"], ["333"], []]);
 });
 
-describe("the control socket", () => {
+describe("the admin socket", () => {
   test("says what runs; images only where there are some", async () => {
     const directory = testFolder();
-    await expect(askControl({ dataDirectory: directory }, "status")).rejects.toThrow(`no agent runs on ${directory}`);
-    const control = serveControlSocket(directory, {
+    await expect(askAgent({ dataDirectory: directory }, "status")).rejects.toThrow(`no agent runs on ${directory}`);
+    const control = serveAdminSocket(directory, {
       images: undefined,
-      processes: () => [],
-      supervisor: { injectError: () => false },
-      backups: { save: () => Promise.reject(new Error("full")) },
+      subprocesses: () => [],
+      components: async () => [],
+      injectError: () => false,
+      saveBackup: () => Promise.reject(new Error("full")),
     });
-    expect(await askControl({ dataDirectory: directory }, "status")).toMatchObject({ agent: { pid: process.pid } });
-    await expect(askControl({ dataDirectory: directory }, "backup", { path: undefined })).rejects.toThrow("full");
-    await expect(askControl({ dataDirectory: directory }, "listImages")).rejects.toThrow(
+    expect(await askAgent({ dataDirectory: directory }, "status")).toMatchObject({ agent: { pid: process.pid } });
+    await expect(askAgent({ dataDirectory: directory }, "backup", { path: undefined })).rejects.toThrow("full");
+    await expect(askAgent({ dataDirectory: directory }, "listImages")).rejects.toThrow(
       "only the embedded runtime keeps images",
     );
     expect(statSync(join(directory, "agent.sock")).mode & 0o777).toBe(0o600);
     await control.close();
-    await expect(askControl({ dataDirectory: directory }, "status")).rejects.toThrow("no agent runs on");
+    await expect(askAgent({ dataDirectory: directory }, "status")).rejects.toThrow("no agent runs on");
   });
 });
 

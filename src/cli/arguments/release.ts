@@ -1,7 +1,8 @@
 /** The argument of `agent upgrade`: a folder with SHA256SUMS, one program, or the URL of either. */
 import { chmodSync, copyFileSync, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Binary, loadUpgrade } from "#app/index.ts";
+import type { Binary } from "#cluster/upgrade/index.ts";
+import { architectureOfFile, sha256OfFile } from "#cluster/upgrade/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
@@ -58,7 +59,6 @@ async function readSums(base: string, signal: AbortSignal): Promise<{ text: stri
 }
 
 async function take(source: string, expected: string | undefined, options: ReleaseOptions): Promise<LocalBinary> {
-  const { architectureOfFile, sha256OfFile } = await loadUpgrade();
   const path = join(options.folder, crypto.randomUUID());
   options.onProgress(`reading ${source}`);
   if (isUrl(source)) await save(source, path, options);

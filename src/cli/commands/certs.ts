@@ -1,15 +1,15 @@
 /** `agent certs …`: the certificates of nodes, and new authorities. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { askAgent, dataPaths, readNodeFile } from "#app/index.ts";
 import {
-  askControl,
   type CertificateList,
-  dataPaths,
+  certificateWarnings,
+  describeNode as describeFolder,
   purposeOf,
-  readNodeCertificates,
-  readNodeFile,
-} from "#app/index.ts";
+} from "#cluster/certificates/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -184,7 +184,7 @@ export async function rotateCertificates(io: Io, options: RotateOptions): Promis
   }
   if (overlap !== undefined) throw new UsageError("--overlap needs --authority");
   const dataDirectory = findDataDirectory(options);
-  await askControl({ dataDirectory, signal: io.signal }, "rotateCertificates");
+  await askAgent({ dataDirectory, signal: io.signal }, "rotateCertificates");
   io.out("the certificates of this node were renewed\n");
 }
 
@@ -213,4 +213,10 @@ function parseDays(text: string): number {
   const ms = days === undefined ? parseDuration(text) : Number(days) * dayMs;
   if (ms === undefined || ms < 0) throw new UsageError(`${JSON.stringify(text)} is not a time such as 30d or 36h`);
   return ms;
+}
+
+/** Reads the folder `pki`, so it needs no running agent. */
+function readNodeCertificates(directory: string, nodeName: string): CertificateList {
+  const node = describeFolder(openPkiFolder(directory), nodeName);
+  return { nodes: [node], replacements: [], warnings: certificateWarnings(node, Date.now()) };
 }

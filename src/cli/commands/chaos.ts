@@ -1,6 +1,6 @@
 /** `agent chaos …`: runs clusters of this binary under faults, and checks the history of requests. */
 import { readFileSync } from "node:fs";
-import { askControl } from "#app/index.ts";
+import { askAgent } from "#app/index.ts";
 import {
   type ChaosReport,
   checkHistory,
@@ -69,9 +69,9 @@ export async function runPartFaultsCommand(io: Io, options: PartFaultsCommandOpt
     everyMs: parseDuration(options.every ?? "1m"),
     command: ownCommand(),
     control: {
-      processes: async (dataDirectory) => (await askControl({ dataDirectory }, "status")).agent.parts,
-      injectError: (dataDirectory, part) => askControl({ dataDirectory }, "injectError", { part }),
-      buildSelfImage: (dataDirectory) => askControl({ dataDirectory }, "buildSelfImage"),
+      processes: async (dataDirectory) => (await askAgent({ dataDirectory }, "status")).agent.parts,
+      injectError: (dataDirectory, part) => askAgent({ dataDirectory }, "injectError", { part }),
+      buildSelfImage: (dataDirectory) => askAgent({ dataDirectory }, "buildSelfImage"),
     },
     onProgress: (words) => io.error(`${words}\n`),
   });

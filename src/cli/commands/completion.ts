@@ -1,7 +1,7 @@
 /** `agent completion` prints the script for a shell. The script calls the hidden command `agent __complete`. */
 import type { Command } from "commander";
 import { resourceReferences } from "#api/client/index.ts";
-import { askControl } from "#app/index.ts";
+import { askAgent } from "#app/index.ts";
 import { type Completion, completionAt } from "../completion/completion-at.ts";
 import { completionScripts, filesMarker } from "../completion/scripts.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
@@ -44,7 +44,7 @@ async function candidates(io: Io, asked: Completion): Promise<readonly string[]>
       return [];
     case "images": {
       const dataDirectory = findDataDirectory(asked);
-      const images = await askControl({ dataDirectory }, "listImages");
+      const images = await askAgent({ dataDirectory }, "listImages");
       return images.flatMap((image) => image.repoTags);
     }
     default: {

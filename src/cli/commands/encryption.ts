@@ -1,7 +1,7 @@
 /** `agent encryption …`: the keys with which the store is encrypted. */
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { askControl, type EncryptionStatus } from "#app/index.ts";
+import { askAgent, type EncryptionStatus } from "#app/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";
@@ -32,7 +32,7 @@ export async function encryptionStatus(io: Io, options: EncryptionCommandOptions
 
 export async function importKeys(io: Io, file: string, options: EncryptionCommandOptions): Promise<void> {
   const request = { path: resolve(file) };
-  const keys = await askControl({ dataDirectory: dataDirectoryOf(options) }, "importEncryptionKeys", request);
+  const keys = await askAgent({ dataDirectory: dataDirectoryOf(options) }, "importEncryptionKeys", request);
   if (isDataFormat(options.output)) return io.out(formatData({ keys }, options.output));
   io.out(`added ${keys.join(", ")}\n`);
 }
@@ -40,7 +40,7 @@ export async function importKeys(io: Io, file: string, options: EncryptionComman
 /** Resolves when every value is encrypted with the new key. It goes on without this command, too. */
 export async function rotateKey(io: Io, options: EncryptionCommandOptions): Promise<void> {
   const dataDirectory = dataDirectoryOf(options);
-  const name = await askControl({ dataDirectory }, "rotateEncryptionKey");
+  const name = await askAgent({ dataDirectory }, "rotateEncryptionKey");
   io.error(`made the key ${name}\n`);
   if (options.wait === false) return io.error('See "agent encryption status" for the progress.\n');
   const text = "encrypting the store with the new key (Ctrl-C does not stop it)";
@@ -64,7 +64,7 @@ export async function rotateKey(io: Io, options: EncryptionCommandOptions): Prom
 const dataDirectoryOf = ({ dataDir }: EncryptionCommandOptions): string => findDataDirectory({ dataDir });
 
 const askStatus = (options: EncryptionCommandOptions): Promise<EncryptionStatus> =>
-  askControl({ dataDirectory: dataDirectoryOf(options) }, "encryptionStatus");
+  askAgent({ dataDirectory: dataDirectoryOf(options) }, "encryptionStatus");
 
 function summaryOf({ keys, differing, isSettled, unreadable, progress }: EncryptionStatus): string {
   if (unreadable.length > 0) return `These objects cannot be decrypted:\n${unreadable.join("\n")}`;

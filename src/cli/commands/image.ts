@@ -1,8 +1,8 @@
-/** `agent image …`: images of this node, through the control socket of its agent. */
+/** `agent image …`: images of this node, through the admin socket of its agent. */
 import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { askControl } from "#app/index.ts";
+import { askAgent } from "#app/index.ts";
 import { applyChanges, fullName } from "#node/runtime/images/index.ts";
 import type { ImageStatus } from "#node/runtime/index.ts";
 import { findDataDirectory } from "../connection/local-node.ts";
@@ -27,7 +27,7 @@ const selfReference = "kubun.local/agent:latest";
 const httpPorts = [80, 8080, 8000, 3000];
 
 export async function listImages(io: Io, options: ImageOptions): Promise<void> {
-  const images = await withProgress(io, "reading the list", () => askControl(agentOf(options), "listImages"));
+  const images = await withProgress(io, "reading the list", () => askAgent(agentOf(options), "listImages"));
   if (isDataFormat(options.output)) {
     io.out(formatData(images, options.output));
     return;
@@ -50,7 +50,7 @@ export async function listImages(io: Io, options: ImageOptions): Promise<void> {
 
 export async function loadImage(io: Io, archive: string, options: ImageOptions): Promise<void> {
   const loaded = await withProgress(io, `loading ${archive}`, () =>
-    withFile(archive, (path) => askControl(agentOf(options), "loadImages", { path })),
+    withFile(archive, (path) => askAgent(agentOf(options), "loadImages", { path })),
   );
   const names = resultOf(io, loaded);
   io.out(names.map((name) => `loaded ${name}\n`).join(""));
@@ -62,7 +62,7 @@ export async function importImage(io: Io, [tar = "", given]: readonly string[], 
   if (!reference) throw new UsageError("name the image: --name example.com/base:1");
   const settings = { reference, config: applyChanges(change), ...(message === undefined ? {} : { message }) };
   const loaded = await withProgress(io, `importing ${tar}`, () =>
-    withFile(tar, (path) => askControl(agentOf(options), "importImage", { path, ...settings })),
+    withFile(tar, (path) => askAgent(agentOf(options), "importImage", { path, ...settings })),
   );
   io.out(`imported ${reference} (${shortId(resultOf(io, loaded))})\n`);
   await suggestDeploy(io, reference, options);
@@ -70,19 +70,19 @@ export async function importImage(io: Io, [tar = "", given]: readonly string[], 
 
 export async function pullImage(io: Io, reference: string, options: ImageOptions): Promise<void> {
   const id = await withProgress(io, `pulling ${reference}`, () =>
-    askControl(agentOf(options), "pullImage", { reference }),
+    askAgent(agentOf(options), "pullImage", { reference }),
   );
   io.out(`pulled ${reference} (${shortId(id)})\n`);
 }
 
 export async function removeImage(io: Io, reference: string, options: ImageOptions): Promise<void> {
-  await withProgress(io, `removing ${reference}`, () => askControl(agentOf(options), "removeImage", { reference }));
+  await withProgress(io, `removing ${reference}`, () => askAgent(agentOf(options), "removeImage", { reference }));
   io.out(`removed ${reference}\n`);
 }
 
 export async function buildSelf(io: Io, options: ImageOptions): Promise<void> {
   const loaded = await withProgress(io, `building ${selfReference}`, () =>
-    askControl(agentOf(options), "buildSelfImage"),
+    askAgent(agentOf(options), "buildSelfImage"),
   );
   io.out(`built ${selfReference} (${shortId(resultOf(io, loaded))})\n`);
 }
@@ -90,7 +90,7 @@ export async function buildSelf(io: Io, options: ImageOptions): Promise<void> {
 /** Scripts get no advice. */
 async function suggestDeploy(io: Io, reference: string | undefined, options: ImageOptions): Promise<void> {
   if (!io.interactive || reference === undefined || reference.startsWith("sha256:")) return;
-  io.error(deployAdvice(reference, await askControl(agentOf(options), "listImages")));
+  io.error(deployAdvice(reference, await askAgent(agentOf(options), "listImages")));
 }
 
 /** The command that runs the image `reference`, which is among `images`. */

@@ -1,5 +1,5 @@
 /** `agent member …`: the nodes, and their roles in the store. */
-import type { MemberInfo } from "#app/index.ts";
+import type { MemberInfo } from "#cluster/membership/index.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
 import { formatData, isDataFormat } from "../output/format.ts";
 import { formatTable } from "../output/table.ts";

@@ -1,7 +1,7 @@
 /** `agent snapshot …`: backups of the store, in files or in a bucket of an S3 store. */
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { askControl, dataPaths, defaultDataDirectory, restoreNode, s3FromEnvironment } from "#app/index.ts";
+import { askAgent, dataPaths, defaultDataDirectory, restoreNode, s3FromEnvironment } from "#app/index.ts";
 import {
   type Backup,
   BackupError,
@@ -33,7 +33,7 @@ export interface SnapshotOptions {
 export async function saveSnapshot(io: Io, target: string | undefined, options: SnapshotOptions): Promise<void> {
   const dataDirectory = findDataDirectory(options);
   const path = target === undefined || isS3(target) ? undefined : fileOf(target);
-  const backup = await withProgress(io, "saving the store", () => askControl({ dataDirectory }, "backup", { path }));
+  const backup = await withProgress(io, "saving the store", () => askAgent({ dataDirectory }, "backup", { path }));
   let where = backup.path;
   if (target !== undefined && isS3(target)) {
     const location = locationOf(target, options);

@@ -1,11 +1,11 @@
 /**
  * `agent status`: the health of this node and of the cluster. The data about the node comes from the data directory and
- * the control socket, so it is there even if the API server is down. The exit code is 1 if there is a problem.
+ * the admin socket, so it is there even if the API server is down. The exit code is 1 if there is a problem.
  */
 import { formatHumanDuration, isConditionTrue, isReason, podSummary } from "#api/index.ts";
 import { type ClusterState, explainProblem, findProblems, type Problem } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type AgentStatus, askControl, dataPaths, readNodeFile, type ReplicaStatus } from "#app/index.ts";
+import { type AgentStatus, askAgent, dataPaths, readNodeFile, type ReplicaStatus } from "#app/index.ts";
 import { limit } from "../connection/follow.ts";
 import { locateNode } from "../connection/local-node.ts";
 import { type ConnectionOptions, openSession } from "../connection/session.ts";
@@ -29,7 +29,7 @@ export interface NodeStatus {
   readonly nodeName: string;
   readonly runtime: string;
   readonly server: string;
-  /** Absent if no agent runs on the data directory, or this user may not use its control socket. */
+  /** Absent if no agent runs on the data directory, or this user may not use its admin socket. */
   readonly agent?: AgentStatus;
   /** Only servers have a replica of the store. Its status is available without a quorum. */
   readonly replica?: ReplicaStatus;
@@ -89,7 +89,7 @@ export async function collectStatus(io: Io, options: StatusOptions): Promise<Sta
   const members = state?.members ?? node?.replica?.members ?? [];
   const found = findProblems({ ...state, members }, { nowMs: Date.now() });
   const problems = found.map((each) => ({ ...each, ...explainProblem(each) }));
-  const healthy = cluster !== undefined && cluster.ready && problems.length === 0;
+  const healthy = cluster !== undefined && cluster.ready && problems.length + unhealthyComponents(node).length === 0;
   return { healthy, ...(node && { node }), ...(cluster && { cluster }), ...(problem && { problem }), problems };
 
   async function askCluster(): Promise<Pick<Status, "cluster" | "problem"> & { readonly state?: ClusterState }> {
@@ -109,7 +109,7 @@ async function nodeStatus(dataDirectory: string): Promise<NodeStatus | undefined
     const { nodeName, runtime, server } = file;
     const known = { dataDirectory, nodeName, runtime, server };
     try {
-      const { agent, replica } = await askControl(
+      const { agent, replica } = await askAgent(
         { dataDirectory, signal: AbortSignal.timeout(answerWithinMs) },
         "status",
       );
@@ -175,17 +175,22 @@ export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
   };
 }
 
+const unhealthyComponents = (node: NodeStatus | undefined) =>
+  node?.agent?.components?.filter(({ problem }) => problem !== undefined) ?? [];
+
 const problemsShownMax = 20;
 
 export function formatStatus({ cluster, node, problem, problems }: Status, nowMs: number): string {
   const more = problems.length - problemsShownMax;
+  const unhealthy = unhealthyComponents(node);
   return [
     ...(node ? [formatNode(node)] : []),
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(problem === undefined ? [] : [line("API server", problem)]),
+    ...unhealthy.map(({ name, problem: what }) => line("Component", `${name}: ${what}`)),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
-    ...(cluster?.ready && problems.length === 0 ? ["\nNo problems.\n"] : []),
+    ...(cluster?.ready && problems.length + unhealthy.length === 0 ? ["\nNo problems.\n"] : []),
   ].join("");
 }
 

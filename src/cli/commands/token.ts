@@ -1,5 +1,5 @@
 /** `agent token …`: tokens with which nodes join the cluster. */
-import type { TokenInfo } from "#app/index.ts";
+import type { TokenInfo } from "#cluster/api/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { type ConnectionOptions, requestJson } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";

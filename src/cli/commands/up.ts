@@ -1,8 +1,5 @@
 /** `agent up` and `agent join`: run a node in the foreground until SIGTERM or SIGINT. */
 import { readFileSync } from "node:fs";
-import { createSystemWorld } from "#lib/base/io.ts";
-import { PR, signals } from "#lib/linux/index.ts";
-import { hideArgument, notifyService, processControl } from "#lib/linux/io.ts";
 import {
   countFailure,
   dataPaths,
@@ -10,7 +7,7 @@ import {
   isOnTrial,
   kubernetesVersion,
   kubunVersion,
-  loadUpgrade,
+  loadTrial,
   type NodeConfig,
   type NodeSettings,
   provenExitCode,
@@ -19,6 +16,9 @@ import {
   restartDelayMs,
   startNode,
 } from "#app/index.ts";
+import { createSystemWorld } from "#lib/base/io.ts";
+import { PR, signals } from "#lib/linux/index.ts";
+import { hideArgument, notifyService, processControl } from "#lib/linux/io.ts";
 import { UsageError } from "../errors.ts";
 import { asTyped } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
@@ -46,7 +46,7 @@ export async function up(io: Io, settings: NodeSettings, peer?: string): Promise
 
 /** If the program proves itself, this process becomes it and keeps its pid, so systemd and shells notice nothing. */
 async function tryOtherProgram(config: NodeConfig, stopped: Promise<string>): Promise<"rejected" | "stopped"> {
-  const { runTrial, withoutToken } = await loadUpgrade();
+  const { runTrial, withoutToken } = await loadTrial();
   const words = withoutToken(process.argv.slice(2));
   const world = createSystemWorld({ level: config.logLevel });
   const outcome = await runTrial({ world, folder: dataPaths(config.dataDirectory).upgrade, words, stopped });
@@ -69,15 +69,13 @@ const startMsMax = 30_000;
 /** Starts the node and waits until it must stop or start again. */
 async function run(io: Io, config: NodeConfig, stopped: Promise<string>): Promise<EndReason | "stopped"> {
   const startedAt = performance.now();
-  // Printed with the first part, so that a failed start prints only its error.
+  // Printed with the first line, so that a failed start prints only its error.
   let head = `kubun ${kubunVersion} (Kubernetes ${kubernetesVersion.split("+")[0]})\n`;
   // A node that waits for other servers must not hold up the boot, nor the start of those servers.
   const waiting = setTimeout(() => notifyService("READY=1\nSTATUS=still starting; see the log"), startMsMax);
-  const node = await startNode(config, {
-    onPart: (name, value) => {
-      io.out(`${head}  ${name.padEnd(12)} ${value}\n`);
-      head = "";
-    },
+  const node = await startNode(config, (name, value) => {
+    io.out(`${head}  ${name.padEnd(12)} ${value}\n`);
+    head = "";
   }).finally(() => clearTimeout(waiting));
   notifyService(`READY=1\nSTATUS=${config.nodeName} runs as a ${node.role}`);
   const what = node.role === "worker" ? "node" : "cluster";

@@ -3,7 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client } from "#api/client/index.ts";
-import { architecture, loadUpgrade, type Upgrade, type UpgradeStatus } from "#app/index.ts";
+import { architecture } from "#app/index.ts";
+import type { UpgradeStatus } from "#cluster/api/index.ts";
+import { isUnderWay, type Upgrade } from "#cluster/upgrade/index.ts";
+import { examineProgram, pieceBytes, readPiece } from "#cluster/upgrade/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { parseDuration } from "../arguments/duration.ts";
 import { type LocalBinary, readRelease } from "../arguments/release.ts";
@@ -104,7 +107,6 @@ async function start({ io, client, options }: Command, release: string, status: 
 async function describeBinary(binary: LocalBinary): Promise<string> {
   const file = `${binary.architecture}, ${Math.round(binary.sizeBytes / 1e6)} MB, SHA-256 ${binary.sha256}`;
   if (binary.architecture !== architecture) return `New program: ${file}`;
-  const { examineProgram } = await loadUpgrade();
   const version = await examineProgram(binary.path).catch((error: unknown) => {
     // The temporary folder may be mounted with noexec.
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "EACCES") return undefined;
@@ -114,7 +116,6 @@ async function describeBinary(binary: LocalBinary): Promise<string> {
 }
 
 async function upload(client: Client, { path, sha256, sizeBytes }: LocalBinary, { update }: Progress): Promise<void> {
-  const { pieceBytes, readPiece } = await loadUpgrade();
   for (let offset = 0, jumps = 0; offset < sizeBytes;) {
     update(`sending the program: ${Math.round((100 * offset) / sizeBytes)} %`);
     const response = await client.raw(`${upgradePath}/binaries/${sha256}?offset=${offset}&size=${sizeBytes}`, {
@@ -136,7 +137,6 @@ const silenceMsMax = 180_000;
 
 /** Prints each step, and resolves with the upgrade when it has ended. The server that is asked restarts, too. */
 async function follow(io: Io, client: Client, { out, update }: Progress): Promise<Upgrade> {
-  const { isUnderWay } = await loadUpgrade();
   const startedAt = performance.now();
   let answeredAt = startedAt;
   let shown = "";

@@ -50,7 +50,7 @@ export function onlyRunningNode(): string | undefined {
 
 const hasNode = (directory: string): boolean => existsSync(dataPaths(directory).node);
 
-/** The kernel lists the control sockets of this network namespace. Any user can create a socket of that name. */
+/** The kernel lists the admin sockets of this network namespace. Any user can create a socket of that name. */
 function runningNodes(): readonly string[] {
   const sockets = readText("/proc/net/unix").matchAll(/^(?:\S+ +){7}(\/.*)\/agent\.sock$/gm);
   return [...new Set(Array.from(sockets, ([, directory]) => directory!))].filter(

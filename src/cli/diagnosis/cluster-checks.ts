@@ -1,9 +1,10 @@
 /** The checks of a cluster. Each node checks itself and its way to the others; this file compares the nodes. */
 import type { Client } from "#api/client/index.ts";
-import { type ClusterState, explainProblem, findProblems } from "#api/problems/index.ts";
 import { isReason } from "#api/index.ts";
+import { type ClusterState, explainProblem, findProblems } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { clockDifferenceMsMax, type Finding, type MemberInfo, type NodeCheck } from "#app/index.ts";
+import { clockDifferenceMsMax, type Finding, type NodeCheck } from "#app/index.ts";
+import type { MemberInfo } from "#cluster/membership/index.ts";
 import { errorMessage, splitHostPort } from "#lib/base/index.ts";
 import { limit } from "../connection/follow.ts";
 import { readClusterState } from "./cluster-state.ts";

@@ -2,6 +2,8 @@
 import { readFileSync } from "node:fs";
 import type { Clock, LogFields, Logger, Random, World } from "./world.ts";
 
+export { writePrivate } from "./private-file.ts";
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonicMs: () => performance.now(),

@@ -57,3 +57,7 @@ function publicDer(pem: string): Buffer {
   const key = pem.includes("PRIVATE KEY") ? createPublicKey(createPrivateKey(pem)) : createPublicKey(pem);
   return key.export({ type: "spki", format: "der" });
 }
+
+export function sha256Hex(text: string): string {
+  return new Bun.CryptoHasher("sha256").update(text).digest("hex");
+}

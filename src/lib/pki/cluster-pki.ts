@@ -2,7 +2,6 @@
  * The certificates of a server, in `<data-dir>/pki` (mode 0700, files 0600). They are made at the first start, and
  * issued again when they end soon or when the names of the node change.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Authority, fingerprintOf, parseAuthority, splitPem } from "./authority.ts";
 import {
@@ -14,6 +13,7 @@ import {
   type KeyPair,
 } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
+import type { PkiFolder } from "./folder.ts";
 import { type AuthorityTexts, replaceAuthority, type ReplacementStep } from "./replace-authority.ts";
 
 export interface ClusterPki {
@@ -51,7 +51,7 @@ export interface ClusterPki {
 }
 
 export interface ClusterPkiOptions {
-  readonly directory: string;
+  readonly folder: PkiFolder;
   readonly nodeName: string;
   /** Names and addresses under which clients reach the API server. */
   readonly apiServerNames: { readonly dnsNames: readonly string[]; readonly ipAddresses: readonly string[] };
@@ -89,8 +89,7 @@ const leafDays = 365;
 export const renewBeforeDays = 60;
 
 export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promise<ClusterPki> {
-  mkdirSync(options.directory, { recursive: true, mode: 0o700 });
-  const files = new PkiFiles(options.directory, options.nowMs);
+  const files = new PkiFiles(options.folder, options.nowMs);
   if (options.isInCluster) files.expectAuthorities();
   const [ca, kubeletCa, frontProxyCa, etcdCa, peerCa] = await Promise.all([
     files.authority("ca"),
@@ -179,14 +178,14 @@ export async function createSuccessor(name: AuthorityName | typeof tokenKeyName,
  * when it is not.
  */
 export function replaceAuthorityFiles(
-  directory: string,
+  folder: PkiFolder,
   name: AuthorityName | typeof tokenKeyName,
   {
     next,
     step,
   }: { readonly next: Partial<KeyPair> & { readonly certificate: string }; readonly step: ReplacementStep },
 ): boolean {
-  const files = new PkiFiles(directory, 0);
+  const files = new PkiFiles(folder, 0);
   const present = files.authorityTexts(name);
   const key = next.key ?? splitPem(present.keys).find((each) => fingerprintOf(each) === ownerOf(next.certificate));
   if (key === undefined) return false;
@@ -200,8 +199,8 @@ const ownerOf = (pem: string): string =>
   pem.includes("BEGIN CERTIFICATE") ? describeCertificate(pem, "").publicKeyFingerprint : fingerprintOf(pem);
 
 /** Stores what `authorityFiles` of another server has returned. */
-export function writeAuthorityFiles(directory: string, texts: Readonly<Record<string, string>>): void {
-  const files = new PkiFiles(directory, 0);
+export function writeAuthorityFiles(folder: PkiFolder, texts: Readonly<Record<string, string>>): void {
+  const files = new PkiFiles(folder, 0);
   for (const name of [...Object.keys(authorityNames), tokenKeyName]) {
     const wanted = { certificates: texts[`${name}.crt`] ?? "", keys: texts[`${name}.key`] ?? "" };
     if (wanted.keys !== "") files.writeAuthority(name, files.authorityTexts(name), wanted);
@@ -209,20 +208,19 @@ export function writeAuthorityFiles(directory: string, texts: Readonly<Record<st
 }
 
 /** Writes the authorities again if one of their files is gone. Without them, the next start would fail. */
-export function restoreAuthorityFiles(directory: string, pki: ClusterPki): boolean {
+export function restoreAuthorityFiles(folder: PkiFolder, pki: ClusterPki): boolean {
   const texts = authorityFiles(pki);
-  if (Object.keys(texts).every((file) => existsSync(join(directory, file)))) return false;
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  writeAuthorityFiles(directory, texts);
+  if (Object.keys(texts).every((file) => folder.has(file))) return false;
+  writeAuthorityFiles(folder, texts);
   return true;
 }
 
 class PkiFiles {
-  readonly #directory: string;
+  readonly #folder: PkiFolder;
   readonly #nowMs: number;
 
-  constructor(directory: string, nowMs: number) {
-    this.#directory = directory;
+  constructor(folder: PkiFolder, nowMs: number) {
+    this.#folder = folder;
     this.#nowMs = nowMs;
   }
 
@@ -231,7 +229,7 @@ class PkiFiles {
     const missing = [...files, `${tokenKeyName}.key`].filter((file) => !this.#read(file));
     if (missing.length === 0) return;
     throw new Error(
-      `${this.#directory} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +
+      `${this.#folder.path} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +
         'or remove this node from the cluster ("agent member remove", "agent reset") and let it join again',
     );
   }
@@ -241,7 +239,9 @@ class PkiFiles {
     const existing = parseAuthority(certificates, keys);
     if (existing) return existing;
     if (certificates !== "" && keys !== "") {
-      throw new Error(`${join(this.#directory, name)}.key does not belong to ${name}.crt; restore both from a backup`);
+      throw new Error(
+        `${join(this.#folder.path, name)}.key does not belong to ${name}.crt; restore both from a backup`,
+      );
     }
     const made = await createAuthority({ commonName: authorityNames[name], ...authorityTimes });
     this.#writePair(name, made);
@@ -256,9 +256,9 @@ class PkiFiles {
   writeAuthority(name: string, present: AuthorityTexts, wanted: AuthorityTexts): void {
     if (wanted.certificates === present.certificates && wanted.keys === present.keys) return;
     const dropped = splitPem(present.keys).filter((key) => !wanted.keys.includes(key));
-    this.#write(`${name}.key`, wanted.keys + dropped.join(""));
-    if (wanted.certificates !== present.certificates) this.#write(`${name}.crt`, wanted.certificates);
-    if (dropped.length > 0) this.#write(`${name}.key`, wanted.keys);
+    this.#folder.write(`${name}.key`, wanted.keys + dropped.join(""));
+    if (wanted.certificates !== present.certificates) this.#folder.write(`${name}.crt`, wanted.certificates);
+    if (dropped.length > 0) this.#folder.write(`${name}.key`, wanted.keys);
   }
 
   async leaf(
@@ -287,7 +287,7 @@ class PkiFiles {
     const existing = this.#read(`${name}.key`);
     if (existing) return existing;
     const { key } = createKey();
-    this.#write(`${name}.key`, key);
+    this.#folder.write(`${name}.key`, key);
     return key;
   }
 
@@ -299,22 +299,11 @@ class PkiFiles {
 
   /** Writes the key first. After a crash in between, the missing certificate is made again. */
   #writePair(name: string, pair: KeyPair): void {
-    this.#write(`${name}.key`, pair.key);
-    this.#write(`${name}.crt`, pair.certificate);
+    this.#folder.write(`${name}.key`, pair.key);
+    this.#folder.write(`${name}.crt`, pair.certificate);
   }
 
   #read(file: string): string | undefined {
-    try {
-      return readFileSync(join(this.#directory, file), "utf8");
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw error;
-    }
-  }
-
-  #write(file: string, text: string): void {
-    const path = join(this.#directory, file);
-    writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
-    renameSync(`${path}.new`, path);
+    return this.#folder.has(file) ? this.#folder.read(file) : undefined;
   }
 }

@@ -31,3 +31,9 @@ export function describeCertificate(certificate: string, trusted: string): Certi
 /** Of every certificate in a list of PEM texts. */
 export const describeAll = (trusted: string): readonly CertificateFacts[] =>
   splitPem(trusted).map((certificate) => describeCertificate(certificate, trusted));
+
+/** Returns the public key of a certificate, as PEM. A text without a certificate is taken for a public key already. */
+export const publicKeyIn = (pem: string): string =>
+  pem.includes("BEGIN CERTIFICATE")
+    ? new X509Certificate(pem).publicKey.export({ type: "spki", format: "pem" }).toString()
+    : pem;

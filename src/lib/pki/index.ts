@@ -1,4 +1,4 @@
-export { type Authority, fingerprintOf, splitPem } from "./authority.ts";
+export { type Authority, fingerprintOf, sha256Hex, splitPem } from "./authority.ts";
 export {
   type CertificateRequest,
   createAuthority,
@@ -27,6 +27,7 @@ export {
   writeAuthorityFiles,
 } from "./cluster-pki.ts";
 export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
-export { type CertificateFacts, describeAll, describeCertificate } from "./describe.ts";
+export { type CertificateFacts, describeAll, describeCertificate, publicKeyIn } from "./describe.ts";
 export type { ReplacementStep } from "./replace-authority.ts";
 export { seal, unseal } from "./seal.ts";
+export { openPkiFolder, type PkiFolder } from "./folder.ts";

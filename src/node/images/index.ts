@@ -1,1 +1,2 @@
 export { ClusterImages } from "./cluster-images.ts";
+export { imageCommands, type ImageCommands } from "./commands.ts";

@@ -1,7 +1,7 @@
 /** Joins a cluster by hand, as an attacker would, who sends what no agent sends. */
 import { X509Certificate } from "node:crypto";
-import { joinAnswerFormat } from "#app/membership/cluster-call.ts";
-import { kubernetesVersion } from "#app/version.ts";
+import { joinAnswerFormat } from "#cluster/membership/index.ts";
+import { kubernetesVersion } from "#app/config/version.ts";
 import { createKey, keyProof } from "#lib/pki/index.ts";
 import { clusterPaths, type JoinRequest, joinText, parseToken, workerCertificates } from "#store/cluster/index.ts";
 import type { AttackedCluster } from "./attacked-cluster.ts";

@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { architecture, type UpgradeStatus } from "#app/index.ts";
+import { architecture } from "#app/index.ts";
+import type { UpgradeStatus } from "#cluster/api/index.ts";
 import { clusterPaths } from "#store/cluster/index.ts";
 import { Cluster, obstacle } from "../../e2e/harness.ts";
 import { ask } from "../../e2e/node-facts.ts";

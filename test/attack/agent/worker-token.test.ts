@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { joinAnswerFormat } from "#app/membership/cluster-call.ts";
+import { joinAnswerFormat } from "#cluster/membership/index.ts";
 import { keyProof, publicKeyOf, signCertificate } from "#lib/pki/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
 import { clusterPaths, renewalText } from "#store/cluster/index.ts";

@@ -137,7 +137,7 @@ describe("when the webhook is wrong", () => {
     ["is the only authorizer and refuses everything", refuses, "alone"],
   ])("and %s, administrators and the parts of the cluster go on", async (_, answer, order) => {
     using webhook = await startReviewWebhook(answer);
-    const extension = () => Promise.resolve(new Response("ca"));
+    const extension = () => () => Promise.resolve(new Response("ca"));
     const controllerRules = new Map([
       ["some-controller", [{ apiGroups: [""], resources: ["configmaps"], verbs: ["list"] }]],
     ]);

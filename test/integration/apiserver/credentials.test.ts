@@ -141,7 +141,7 @@ describe("requests without credentials", () => {
     Promise.all(paths.map(async (path) => (await api.call("GET", path, undefined, { user: null })).code));
 
   test("can be refused, except for what keeps nodes in the cluster", async () => {
-    const extension = () => Promise.resolve(new Response("ca"));
+    const extension = () => () => Promise.resolve(new Response("ca"));
     await using api = await startServer({ extension, access: accessWith({ anonymous: { enabled: false } }) });
     expect(await codes(api, "/version", "/readyz", "/kubun/v1/ca")).toEqual([401, 401, 200]);
   });

@@ -2,23 +2,31 @@
  * The certificates of a cluster in one process: real files, keys and handlers, a store in memory, and a clock for each
  * node. Connections are verified as TLS does it, but at the time of the node's own clock.
  */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { hurryReplacements, replaceAuthorities } from "#cluster/api/authority-handlers.ts";
+import type { ClusterCall } from "#cluster/api/cluster-call.ts";
+import { workerFiles } from "#cluster/api/join-files.ts";
+import { renewCertificates, sendAuthority } from "#cluster/api/join-handlers.ts";
+import { putCertificates } from "#cluster/certificates/certificate-list.ts";
+import type { CertificateSource } from "#cluster/certificates/certificate-source.ts";
+import { describeNode } from "#cluster/certificates/node-certificates.ts";
+import { takeNextSteps } from "#cluster/certificates/replacement-task.ts";
+import { type ServerIdentity, updateAuthorities } from "#cluster/certificates/server-authorities.ts";
+import { followSuccessions } from "#cluster/certificates/successions.ts";
+import { renewWorkerCertificates } from "#cluster/certificates/worker-certificates.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
-import { authorityFiles, createKey, describeCertificate, loadOrCreateClusterPki, publicKeyOf } from "#lib/pki/index.ts";
-import type { CertificateFacts, ClusterPki, KeyPair } from "#lib/pki/index.ts";
-import type { CertificateSource } from "#app/certificates/certificate-source.ts";
-import { putCertificates } from "#app/certificates/certificate-list.ts";
-import { describeNode } from "#app/certificates/node-certificates.ts";
-import { hurryReplacements, replaceAuthorities } from "#app/certificates/replace-authorities.ts";
-import { takeNextSteps } from "#app/certificates/replacement-task.ts";
-import { type ServerIdentity, updateAuthorities } from "#app/certificates/server-authorities.ts";
-import { followSuccessions } from "#app/certificates/successions.ts";
-import type { ClusterCall } from "#app/membership/cluster-call.ts";
-import { workerFiles } from "#app/membership/join-files.ts";
-import { renewCertificates, sendAuthority } from "#app/membership/join-handlers.ts";
-import { renewWorkerCertificates } from "#app/membership/worker-certificates.ts";
-import { writePrivate } from "#app/config/node-file.ts";
+import { writePrivate } from "#lib/base/io.ts";
+import {
+  authorityFiles,
+  type CertificateFacts,
+  type ClusterPki,
+  createKey,
+  describeCertificate,
+  type KeyPair,
+  loadOrCreateClusterPki,
+  openPkiFolder,
+  publicKeyOf,
+} from "#lib/pki/index.ts";
 import { type NodeRecord, putNode, workerCertificates, type WorkerKeys } from "#store/cluster/index.ts";
 import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
 import { testFolder } from "../../support/test-folder.ts";
@@ -47,9 +55,7 @@ export class CertificateCluster {
   async addServer(offsetMs = 0): Promise<Server> {
     const server = new Server(this, `s${this.servers.length + 1}`, offsetMs);
     const [first] = this.servers;
-    if (first)
-      for (const [path, text] of Object.entries(authorityFiles(first.pki)))
-        writePrivate(join(server.directory, path), text);
+    if (first) for (const [path, text] of Object.entries(authorityFiles(first.pki))) server.folder.write(path, text);
     this.servers.push(server);
     await server.load();
     await putNode(this.storage, recordOf(server.name, "server", { nodeKey: publicKeyOf(server.pki.nodeKey) }));
@@ -62,7 +68,7 @@ export class CertificateCluster {
     const keys = Object.fromEntries(
       workerCertificates.map((name) => {
         const { key, publicKey } = createKey();
-        writePrivate(join(worker.directory, `${name}.key`), key);
+        worker.folder.write(`${name}.key`, key);
         return [name, publicKey];
       }),
     ) as WorkerKeys;
@@ -150,7 +156,7 @@ const accepts = ({ trusted, nowMs }: End, { certificate }: End): boolean => {
 
 abstract class TestNode {
   readonly root = testFolder();
-  readonly directory = join(this.root, "pki");
+  readonly folder = openPkiFolder(join(this.root, "pki"));
   readonly cluster: CertificateCluster;
   readonly name: string;
   /** How wrong its clock is. */
@@ -200,7 +206,7 @@ export class Server extends TestNode {
   async load(): Promise<void> {
     const names = { dnsNames: ["kubernetes", this.name], ipAddresses: ["127.0.0.1"] };
     this.pki = await loadOrCreateClusterPki({
-      directory: this.directory,
+      folder: this.folder,
       nodeName: this.name,
       apiServerNames: names,
       nowMs: this.now(),
@@ -215,13 +221,13 @@ export class Server extends TestNode {
       world: this.world,
       storage: this.cluster.storage,
       nodeName: this.name,
-      directory: this.directory,
+      folder: this.folder,
       nodeKey: this.pki.nodeKey,
       sourceAt: (url) => this.sourceAt(() => this.cluster.servers.find(({ name }) => url.includes(addressOf(name)))!),
     };
     await updateAuthorities(identity);
     await this.load();
-    await putCertificates(this.cluster.storage, describeNode(this.directory, this.name));
+    await putCertificates(this.cluster.storage, describeNode(this.folder, this.name));
   }
 
   end({ certificate }: KeyPair, trusted: string): End {
@@ -255,14 +261,14 @@ export class Worker extends TestNode {
 
   restart(): void {
     const files = ["ca", "kubelet-client-ca", "kubelet", "kubelet-server"].map((name) => `${name}.crt`);
-    this.#running = new Map(files.map((file) => [file, readFileSync(join(this.directory, file), "utf8")]));
+    this.#running = new Map(files.map((file) => [file, this.folder.read(file)]));
   }
 
   async check(): Promise<void> {
-    const { world, name: nodeName, directory } = this;
+    const { world, name: nodeName, folder } = this;
     const source = this.sourceAt(() => this.cluster.anyServer());
-    if ((await renewWorkerCertificates({ world, nodeName, directory, source })) === true) this.restart();
-    await putCertificates(this.cluster.storage, describeNode(directory, nodeName));
+    if ((await renewWorkerCertificates({ world, nodeName, folder, source })) === true) this.restart();
+    await putCertificates(this.cluster.storage, describeNode(folder, nodeName));
   }
 
   end(certificate: string, authority: string): End {

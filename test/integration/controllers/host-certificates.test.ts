@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { hostCertificateIssuer } from "#app/certificates/host-certificates.ts";
+import { hostCertificateIssuer } from "#app/leader/host-certificates.ts";
 import type { HostCertificateIssuer } from "#control/controllers/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { startCluster } from "./cluster.ts";

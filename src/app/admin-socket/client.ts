@@ -1,0 +1,59 @@
+/** Asks the agent that runs on a data directory, over its admin socket. */
+import { accessSync, constants } from "node:fs";
+import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
+import type { AdminMethods } from "./methods.ts";
+
+/** The agent cannot be asked, or refuses. */
+export class AdminSocketError extends Error {
+  override readonly name = "AdminSocketError";
+}
+
+/** The parameters of a method behind the first one. */
+export type AdminParameters<Name extends keyof AdminMethods> = AdminMethods[Name] extends (
+  node: never,
+  ...request: infer Request
+) => unknown
+  ? Request
+  : never;
+export type AdminAnswer<Name extends keyof AdminMethods> = Awaited<ReturnType<AdminMethods[Name]>>;
+
+export interface AdminTarget {
+  readonly dataDirectory: string;
+  /** Absent: waits as long as the work takes. */
+  readonly signal?: AbortSignal;
+}
+
+export async function askAgent<Name extends keyof AdminMethods>(
+  { dataDirectory, signal }: AdminTarget,
+  method: Name,
+  ...[request]: AdminParameters<Name>
+): Promise<AdminAnswer<Name>> {
+  let response: Response;
+  let body: Uint8Array;
+  try {
+    response = await fetch(`http://agent/${method}`, {
+      unix: socketPath(dataDirectory),
+      method: "POST",
+      body: adminRequestFormat.pack(request),
+      timeout: false,
+      ...(signal ? { signal } : {}),
+    } as BunFetchRequestInit);
+    body = new Uint8Array(await response.arrayBuffer());
+  } catch (error) {
+    const why = signal?.aborted ? `the agent on ${dataDirectory} does not answer` : whyUnreachable(dataDirectory);
+    throw new AdminSocketError(why, { cause: error });
+  }
+  if (!response.ok) throw new AdminSocketError(new TextDecoder().decode(body));
+  return adminAnswerFormat.unpack(body) as AdminAnswer<Name>;
+}
+
+function whyUnreachable(dataDirectory: string): string {
+  try {
+    accessSync(socketPath(dataDirectory), constants.R_OK | constants.W_OK);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EACCES") {
+      return `${dataDirectory} belongs to another user; run this with sudo`;
+    }
+  }
+  return `no agent runs on ${dataDirectory}; start it with "agent up", or pass its --data-dir`;
+}

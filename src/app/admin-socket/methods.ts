@@ -1,0 +1,161 @@
+/**
+ * What the admin socket offers: requests that only the administrator of this machine may make, and that have no place
+ * in the Kubernetes API, such as loading an image from a file. The types of the client follow from this list.
+ */
+import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
+import { type LeaveAnswer, type LeaveRequest, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import type { ImageCommands } from "#node/images/index.ts";
+import type { ImportOptions } from "#node/runtime/images/index.ts";
+import type { BackupInfo } from "#store/backup/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import type { ComponentStatus } from "../components/runner.ts";
+import { readKeys } from "../config/key-file.ts";
+import { kubunVersion } from "../config/version.ts";
+
+export interface AdministeredNode {
+  /** It is undefined unless the runtime is the embedded one. */
+  readonly images: ImageCommands | undefined;
+  readonly subprocesses: () => readonly SubprocessStatus[];
+  /** Reports the components of all processes of the node. */
+  readonly components: () => Promise<readonly ComponentStatus[]>;
+  /** Returns false if no component of this name can restart in the agent's process. */
+  readonly injectError: (component: string) => boolean;
+  readonly leave?: (request: LeaveRequest) => Promise<LeaveAnswer>;
+  /** Renews all certificates of this node. */
+  readonly rotateCertificates?: () => Promise<void>;
+  /** Only servers have this and the following fields. */
+  readonly saveBackup?: (path: string | undefined) => Promise<MadeBackup>;
+  readonly encryption?: Encryption;
+  readonly storage?: Storage;
+  /** It is absent with an external etcd. */
+  readonly member?: Member;
+}
+
+export interface MadeBackup {
+  readonly path: string;
+  readonly sizeBytes: number;
+  readonly info: BackupInfo;
+}
+
+export const adminMethods = {
+  async status(node: AdministeredNode) {
+    const [agent, replica] = await Promise.all([agentStatus(node), replicaStatus(node)]);
+    return { agent, replica };
+  },
+
+  /** Into `path`, a file of this machine; by default into the data directory. */
+  async backup({ saveBackup }: AdministeredNode, { path }: { readonly path: string | undefined }) {
+    if (saveBackup === undefined) throw new Error("a worker holds no replica to back up; ask on a server");
+    return saveBackup(path);
+  },
+
+  async encryptionStatus(node: AdministeredNode): Promise<EncryptionStatus> {
+    return encryptionOf(node).status();
+  },
+  /** Resolves with the name of the new key. */
+  rotateEncryptionKey: async (node: AdministeredNode) => encryptionOf(node).rotate(),
+  /** Resolves with the names of the keys. */
+  importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
+    encryptionOf(node).import(readKeys(path)),
+
+  async leave({ leave }: AdministeredNode, request: LeaveRequest) {
+    if (leave === undefined) throw new Error("this node has nothing to leave");
+    return leave(request);
+  },
+
+  async rotateCertificates({ rotateCertificates }: AdministeredNode) {
+    if (rotateCertificates === undefined) throw new Error("the agent has not started yet; try again");
+    await rotateCertificates();
+  },
+
+  /** For `agent chaos parts`: an error escapes from a component of the agent's process, which then starts again. */
+  async injectError({ injectError }: AdministeredNode, { part }: { readonly part: string }) {
+    if (!injectError(part)) throw new Error(`no part ${JSON.stringify(part)} runs in the agent's process`);
+  },
+
+  listImages: async (node: AdministeredNode) => imagesOf(node).list(),
+  loadImages: async (node: AdministeredNode, { path }: { readonly path: string }) => imagesOf(node).load(path),
+  importImage: async (node: AdministeredNode, { path, ...options }: { readonly path: string } & ImportOptions) =>
+    imagesOf(node).import(path, options),
+  pullImage: async (node: AdministeredNode, { reference }: { readonly reference: string }) =>
+    imagesOf(node).pull(reference),
+  buildSelfImage: async (node: AdministeredNode) => imagesOf(node).buildSelf(),
+  removeImage: async (node: AdministeredNode, { reference }: { readonly reference: string }) =>
+    imagesOf(node).remove(reference),
+};
+
+export type AdminMethods = typeof adminMethods;
+
+function encryptionOf({ encryption }: AdministeredNode): Encryption {
+  if (encryption) return encryption;
+  throw new Error("a worker has no keys of the store; ask on a server");
+}
+
+function imagesOf({ images }: AdministeredNode): ImageCommands {
+  if (images) return images;
+  throw new Error("only the embedded runtime keeps images here; use the tools of the node's own runtime");
+}
+
+export interface AgentStatus {
+  readonly pid: number;
+  readonly version: string;
+  readonly uptimeSeconds: number;
+  readonly memoryBytes: number;
+  /** These are the subprocesses. */
+  readonly parts: readonly SubprocessStatus[];
+  /** Agents of earlier versions do not send it. */
+  readonly components?: readonly ComponentStatus[];
+}
+
+/** `restarts` says how often the subprocess had to be replaced. */
+export interface SubprocessStatus {
+  readonly name: string;
+  readonly pid: number;
+  readonly restarts: number;
+}
+
+async function agentStatus({ subprocesses, components }: AdministeredNode): Promise<AgentStatus> {
+  return {
+    pid: process.pid,
+    version: kubunVersion,
+    uptimeSeconds: Math.round(process.uptime()),
+    memoryBytes: process.memoryUsage.rss(),
+    parts: subprocesses(),
+    components: await components(),
+  };
+}
+
+export interface ReplicaStatus {
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly term: number;
+  /** Empty when no leader is known. */
+  readonly leader: string;
+  /** See MemberStatus. */
+  readonly isRecovering: boolean;
+  readonly revision: number;
+  readonly committedIndex: number;
+  readonly appliedIndex: number;
+  readonly voters: readonly string[];
+  readonly members: readonly MemberInfo[];
+}
+
+/** From this replica alone, so it also works without a leader. Undefined on workers. */
+async function replicaStatus({ storage, member }: AdministeredNode): Promise<ReplicaStatus | undefined> {
+  if (storage === undefined || member === undefined) return undefined;
+  const { clusterId, memberId, term, leader, isRecovering, revision, committedIndex, appliedIndex, configuration } =
+    member.status();
+  return {
+    clusterId,
+    term,
+    isRecovering,
+    revision,
+    committedIndex,
+    appliedIndex,
+    memberId: memberId.toString(16),
+    leader: leader === 0 ? "" : leader.toString(16),
+    voters: configuration.voters.flat().map((id) => id.toString(16)),
+    members: await readMemberInfos(storage, member),
+  };
+}

@@ -1,0 +1,61 @@
+/**
+ * The server side of the admin socket: `<data-dir>/agent.sock`, mode 0600. HTTP with packed bodies, `POST /<method>`.
+ */
+import { chmodSync, rmSync } from "node:fs";
+import { createRouter, type RouteHandler } from "#lib/router/index.ts";
+import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";
+import { type AdministeredNode, adminMethods } from "./methods.ts";
+
+export interface AdminSocketServer {
+  close(): Promise<void>;
+}
+
+/** When the socket closes, answers that are being written get this time. */
+const lastAnswerMs = 300;
+
+interface AdminRequest {
+  readonly node: AdministeredNode;
+  readonly request: Request;
+}
+
+type Method = (node: AdministeredNode, request: unknown) => Promise<unknown>;
+
+const handlerOf =
+  (method: Method): RouteHandler<AdminRequest> =>
+  async ({ node, request }) => {
+    try {
+      const answer = await method(node, adminRequestFormat.unpack(new Uint8Array(await request.arrayBuffer())));
+      return new Response(adminAnswerFormat.pack(answer));
+    } catch (error) {
+      return new Response(error instanceof Error ? error.message : String(error), { status: 500 });
+    }
+  };
+
+const route = createRouter(
+  Object.fromEntries(
+    Object.entries(adminMethods).map(([name, method]) => [`POST /${name}`, handlerOf(method as Method)]),
+  ),
+  () => new Response("the agent does not know this request; is it of another version?", { status: 404 }),
+);
+
+export function serveAdminSocket(dataDirectory: string, node: AdministeredNode): AdminSocketServer {
+  const unix = socketPath(dataDirectory);
+  rmSync(unix, { force: true });
+  const server: Bun.Server<undefined> = Bun.serve({
+    unix,
+    fetch(request) {
+      // Pulling an image can take longer than the idle timeout.
+      server.timeout(request, 0);
+      return route(request, { node, request });
+    },
+  });
+  chmodSync(unix, 0o600);
+  return {
+    async close() {
+      // `agent leave` stops the agent and still needs its answer.
+      await Promise.race([server.stop(), new Promise((resolve) => setTimeout(resolve, lastAnswerMs))]);
+      await server.stop(true);
+      rmSync(unix, { force: true });
+    },
+  };
+}

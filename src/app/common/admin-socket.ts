@@ -1,0 +1,25 @@
+/** What the admin socket offers on servers and on workers. */
+import type { AdministeredNode } from "../admin-socket/methods.ts";
+import type { Live } from "../components/component.ts";
+import type { ComponentRunner } from "../components/runner.ts";
+import { hasKubelet } from "../config/features.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import type { KubeletMethods } from "../subprocesses/protocol.ts";
+import type { Subprocess } from "../subprocesses/subprocess.ts";
+import { remoteImageCommands } from "./kubelet.ts";
+import type { Subprocesses } from "./subprocesses.ts";
+
+export function commonAdministration(of: {
+  readonly config: NodeConfig;
+  readonly runner: ComponentRunner;
+  readonly subprocesses: Subprocesses;
+  readonly kubelet: Live<Subprocess<KubeletMethods>>;
+}): AdministeredNode {
+  const { config, runner, subprocesses, kubelet } = of;
+  return {
+    images: hasKubelet(config) && config.runtime === "embedded" ? remoteImageCommands(kubelet) : undefined,
+    subprocesses: () => subprocesses.list(),
+    components: async () => (await Promise.all([runner.status(), subprocesses.components()])).flat(),
+    injectError: (name) => runner.injectError(name),
+  };
+}

@@ -1,0 +1,70 @@
+/** Runs the subprocess of the kubelet. `subprocesses/kubelet/index.ts` lists the components in there. */
+import { equalJson, followClockSteps } from "#lib/base/index.ts";
+import type { ImageCommands } from "#node/images/index.ts";
+import { defineComponent, type Live, started } from "../components/component.ts";
+import { hasKubelet } from "../config/features.ts";
+import type { KubeletMethods } from "../subprocesses/protocol.ts";
+import type { Subprocess } from "../subprocesses/subprocess.ts";
+import { nodeAccess, nodeIdentity, podNetwork } from "./node.ts";
+import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.ts";
+
+export const kubeletProcess = defineComponent({
+  name: "kubelet",
+  runsIn: "agent",
+  isEnabled: hasKubelet,
+  needs: { subprocesses, identity: nodeIdentity, network: podNetwork, access: nodeAccess },
+  onError: "restart",
+  async start({ world, print, subprocesses, identity, network, access }, lifecycle) {
+    const subprocess = subprocesses.open("kubelet");
+    const tls = access.kubeletTls();
+    await using stack = new AsyncDisposableStack();
+    const running = await startSubprocess(subprocess, lifecycle, async () => {
+      const { kubelet, proxy } = access.credentials;
+      await subprocess.call("prepare", network.podCidr);
+      await subprocess.call("start", {
+        role: identity.cluster.role,
+        addresses: network.addresses,
+        api: { kubelet, proxy },
+        tls,
+      });
+      for (const line of await subprocess.call("lines")) print(...line);
+    });
+    stack.use(running);
+
+    const sendCertificates = (): void => {
+      subprocess.call("useCertificates", access.kubeletTls()).catch((error: unknown) => {
+        world.log.warn("the kubelet did not take its new certificates", { error });
+      });
+    };
+    stack.defer(access.followKubeletTls(sendCertificates));
+    if (!equalJson(tls, access.kubeletTls())) sendCertificates();
+
+    // The kubelet's deadlines, back-offs and tokens are in wall time. Containers keep running.
+    const onClockStep = (stepMs: number): void => {
+      world.log.warn("the clock was set, so the kubelet starts again", { seconds: stepMs / 1000 });
+      subprocess.kill();
+    };
+    stack.defer(followClockSteps(world.clock, onClockStep));
+    return started(subprocess, stack.move());
+  },
+  health: subprocessHealth,
+});
+
+/** Returns commands that run in the subprocess of the kubelet. They wait while it starts again. */
+export function remoteImageCommands(kubelet: Live<Subprocess<KubeletMethods>>): ImageCommands {
+  const remote =
+    (method: keyof ImageCommands) =>
+    async (...parameters: readonly unknown[]): Promise<never> => {
+      const subprocess = await kubelet.afterRestart();
+      if (subprocess === undefined) throw new Error("the kubelet has not started yet; try again");
+      return subprocess.call("callImages", method, parameters) as Promise<never>;
+    };
+  return {
+    list: remote("list"),
+    load: remote("load"),
+    import: remote("import"),
+    pull: remote("pull"),
+    buildSelf: remote("buildSelf"),
+    remove: remote("remove"),
+  };
+}

@@ -1,0 +1,48 @@
+/** The values that the components of servers and workers can need, whichever of the two the node is. */
+import type { Client } from "#api/client/index.ts";
+import type { TrialEnd } from "#cluster/upgrade/io.ts";
+import type { Cancel } from "#lib/base/index.ts";
+import { defineSlot } from "../components/component.ts";
+import type { Addresses } from "../config/addresses.ts";
+import type { NodeIdentity } from "../config/node-identity.ts";
+import type { NodeCredentials } from "../subprocesses/api-access.ts";
+import type { NodeTls } from "../subprocesses/protocol.ts";
+
+/**
+ * Says why a node must stop: it has `left` its cluster. Or it must start again, because it was `promoted` from worker to
+ * server, its certificates were `renewed`, or a component has `failed` that cannot restart alone. In an upgrade, it
+ * makes way for the `trial` of another program; on trial it ends as `proven` or `rejected`.
+ */
+export type EndReason = "left" | "promoted" | "renewed" | "failed" | "trial" | TrialEnd;
+
+/** Calling it stops all components. `agent up` then decides by the reason whether the node starts again. */
+export const endNode = defineSlot<(why: EndReason) => void>("the end of the node");
+
+export const nodeIdentity = defineSlot<NodeIdentity>("node.json");
+
+export interface PodNetwork {
+  /** The pods of this node get their addresses from these ranges, one for each IP family, joined by a comma. */
+  readonly podCidr: string;
+  readonly addresses: Addresses;
+}
+
+export const podNetwork = defineSlot<PodNetwork>("the pod network");
+
+/** It says how the components of a node reach the API, and how the API server reaches the kubelet. */
+export interface NodeAccess {
+  /** The subprocesses use these. */
+  readonly credentials: NodeCredentials;
+  /** Returns a client of the agent's process that acts as the Service proxy. */
+  readonly proxyClient: () => Client;
+  /** Returns the present certificates of port 10250. */
+  readonly kubeletTls: () => NodeTls;
+  /** Calls `onChange` when `kubeletTls` has changed. */
+  readonly followKubeletTls: (onChange: () => void) => Cancel;
+  /** Returns the present certificate and authority with which this node calls other servers. All are PEM. */
+  readonly clientTls: () => { readonly ca: string; readonly cert: string; readonly key: string };
+}
+
+export const nodeAccess = defineSlot<NodeAccess>("the access to the API");
+
+/** This client of the agent's process acts as the node. */
+export const nodeClient = defineSlot<Client>("the client of the node");

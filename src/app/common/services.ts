@@ -1,0 +1,22 @@
+/** Runs the subprocess of the Service proxy and of DNS. `subprocesses/services/index.ts` lists the components in there. */
+import { defineComponent } from "../components/component.ts";
+import { hasServices } from "../config/features.ts";
+import { nodeAccess } from "./node.ts";
+import { startSubprocess, subprocesses, subprocessHealth } from "./subprocesses.ts";
+
+export const servicesProcess = defineComponent({
+  name: "services",
+  runsIn: "agent",
+  isEnabled: hasServices,
+  needs: { subprocesses, access: nodeAccess },
+  onError: "restart",
+  start({ print, subprocesses, access }, lifecycle) {
+    const subprocess = subprocesses.open("services");
+    return startSubprocess(subprocess, lifecycle, async () => {
+      const { proxy, dns } = access.credentials;
+      await subprocess.call("start", { proxy, dns });
+      for (const line of await subprocess.call("lines")) print(...line);
+    });
+  },
+  health: subprocessHealth,
+});

@@ -1,0 +1,90 @@
+/** The subprocesses of a node, and what the components that run in them have in common. */
+import { type Clock, within } from "#lib/base/index.ts";
+import type { SubprocessStatus } from "../admin-socket/methods.ts";
+import { defineComponent, type Lifecycle, type Problem, started, type Started } from "../components/component.ts";
+import { type ComponentStatus, ownRunner } from "../components/runner.ts";
+import { hasKubelet, hasServices } from "../config/features.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import type { SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
+import { Subprocess } from "../subprocesses/subprocess.ts";
+
+/** It starts the subprocesses early, so that they load their code while the other components start. */
+export const subprocesses = defineComponent({
+  name: "subprocesses",
+  runsIn: "agent",
+  needs: { runner: ownRunner },
+  start({ world, config, runner }) {
+    const all = new Subprocesses(world.clock, config, runner.restarts);
+    if (hasKubelet(config)) all.open("kubelet");
+    if (hasServices(config)) all.open("services");
+    return started(all, () => all.stop());
+  },
+});
+
+/** A subprocess that takes longer to answer is reported as a problem. */
+const statusMsMax = 2_000;
+
+export class Subprocesses {
+  readonly #clock: Clock;
+  readonly #config: NodeConfig;
+  readonly #restarts: ReadonlyMap<string, number>;
+  readonly #latest = new Map<SubprocessName, AnySubprocess>();
+
+  /** `restarts` counts failures by the name of a component, which is also that of its subprocess. */
+  constructor(clock: Clock, config: NodeConfig, restarts: ReadonlyMap<string, number>) {
+    this.#clock = clock;
+    this.#config = config;
+    this.#restarts = restarts;
+  }
+
+  /** Returns the subprocess of this name, and starts it unless it lives. */
+  open<Name extends SubprocessName>(name: Name): Subprocess<SubprocessMethods[Name]> {
+    if (this.#latest.get(name)?.hasEnded !== false)
+      this.#latest.set(name, new Subprocess(name, this.#clock, this.#config));
+    return this.#latest.get(name) as Subprocess<SubprocessMethods[Name]>;
+  }
+
+  list(): readonly SubprocessStatus[] {
+    return [...this.#latest].map(([name, { pid }]) => ({ name, pid, restarts: this.#restarts.get(name) ?? 0 }));
+  }
+
+  /** Reports the components of all subprocesses that answer. */
+  async components(): Promise<readonly ComponentStatus[]> {
+    const answers = [...this.#latest.values()].map((subprocess) =>
+      within(this.#clock, statusMsMax, { result: subprocess.call("status").catch(() => []), late: [] }),
+    );
+    return (await Promise.all(answers)).flat();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#latest.values()].map((subprocess) => subprocess.stop()));
+  }
+}
+
+type AnySubprocess = Subprocess<object>;
+
+/**
+ * This is the `start` of a component that is a subprocess. `begin` starts the components in there. The component fails
+ * when the process ends, and the process ends when the component does.
+ */
+export async function startSubprocess<Process extends AnySubprocess>(
+  subprocess: Process,
+  { signal, fail }: Lifecycle,
+  begin: () => Promise<void>,
+): Promise<Started<Process>> {
+  void subprocess.ended.then((how) => fail(new Error(`its process ended (${how}); pods keep running`)));
+  signal.addEventListener("abort", () => void subprocess.stop());
+  try {
+    await begin();
+  } catch (error) {
+    await subprocess.stop();
+    throw error;
+  }
+  return started(subprocess, () => subprocess.stop());
+}
+
+/** This is the `health` of a component that is a subprocess. */
+export async function subprocessHealth(subprocess: AnySubprocess): Promise<Problem> {
+  if (await subprocess.answersWithin(statusMsMax)) return undefined;
+  return `its process ${subprocess.pid} does not answer; the agent replaces it if that lasts for half a minute`;
+}

@@ -1,0 +1,54 @@
+/**
+ * Takes this node through an upgrade. It must come after the subprocesses in its list, because its reports say that the
+ * node runs. Calling `start` on its value tells it that an upgrade is under way.
+ */
+import type { Client } from "#api/client/index.ts";
+import { OnDemand } from "#cluster/upgrade/index.ts";
+import { Follower, hasState } from "#cluster/upgrade/io.ts";
+import { joinHostPort } from "#lib/base/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { agentCommand } from "../config/agent-command.ts";
+import { architecture, gitCommit, kubunVersion } from "../config/version.ts";
+import { connectToApi } from "../subprocesses/api-access.ts";
+import { isOnTrial } from "../trial/trial-protocol.ts";
+import { endNode, nodeAccess, nodeClient, nodeIdentity } from "./node.ts";
+import { subprocesses } from "./subprocesses.ts";
+
+export const upgradeFollower = defineComponent({
+  name: "follower of upgrades",
+  runsIn: "agent",
+  isEnabled: ({ disabled }) => !disabled.has("upgrade"),
+  needs: { identity: nodeIdentity, client: nodeClient, access: nodeAccess, subprocesses, endNode },
+  start({ world, config, paths, identity, client, access, subprocesses, endNode }) {
+    const clientOf = ({ address, port }: ServerAddress): Client => {
+      const server = `https://${joinHostPort(address, port)}`;
+      return connectToApi({ type: "https", server, serverName: "kubernetes", ...access.clientTls() }, "agent");
+    };
+    const follow = async (signal: AbortSignal): Promise<void> => {
+      const follower = new Follower(
+        {
+          world,
+          paths,
+          client,
+          nodeName: config.nodeName,
+          isServer: identity.cluster.role === "server",
+          running: {
+            version: `${kubunVersion} (${gitCommit})`,
+            architecture,
+            isCompiled: agentCommand().length === 1,
+            isOnTrial,
+          },
+          servers: () => identity.cluster.servers.map(clientOf),
+          failedSubprocess: () => subprocesses.list().find(({ restarts }) => restarts > 0)?.name,
+          stopNode: endNode,
+        },
+        signal,
+      );
+      await follower.run();
+    };
+    const work = new OnDemand(world, follow);
+    if (hasState(paths.upgrade)) work.start();
+    return started(work, () => work.stop());
+  },
+});

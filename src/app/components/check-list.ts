@@ -1,0 +1,27 @@
+/** Finds the mistakes in a list of components before any of them starts. */
+import type { Component, ComponentList, Dependency, Place } from "./component.ts";
+
+/** `given` are the dependencies that have a value before the list starts. Returns one sentence for each mistake. */
+export function checkList(list: ComponentList, place: Place, given: Iterable<Dependency<unknown>>): readonly string[] {
+  const available = new Set(given);
+  const mistakes: string[] = [];
+  for (const step of list) {
+    const components = [step].flat();
+    for (const { name, descriptor } of components) {
+      if (descriptor.runsIn !== place) mistakes.push(`${name} runs in ${descriptor.runsIn}, not in ${place}`);
+      for (const need of Object.values(descriptor.needs ?? {})) {
+        if (need.follows !== undefined || available.has(need)) continue;
+        mistakes.push(`${name} needs ${need.name}, which does not start before it, or does not run all the time`);
+      }
+    }
+    for (const dependency of components.flatMap(lastingValuesOf)) available.add(dependency);
+  }
+  return mistakes;
+}
+
+/** Returns the dependencies that the component serves with one value, for as long as its list runs. */
+export function lastingValuesOf(component: Component): readonly Dependency<unknown>[] {
+  const { isEnabled, condition, onError, provides } = component.descriptor;
+  if (isEnabled !== undefined || condition !== undefined || onError === "restart") return [];
+  return provides === undefined ? [component] : [component, provides];
+}

@@ -1,0 +1,245 @@
+import { describe, expect, test } from "bun:test";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import { resolveConfig } from "../config/config.ts";
+import { dataPaths } from "../config/paths.ts";
+import {
+  type ComponentDescriptor,
+  defineComponent,
+  defineSlot,
+  finished,
+  type Lifecycle,
+  started,
+  stoppedBy,
+  whileRunning,
+} from "./component.ts";
+import { ComponentRunner } from "./runner.ts";
+
+function setUp() {
+  const world = createFakeWorld();
+  const config = resolveConfig({ disable: ["dns"] });
+  const events: string[] = [];
+  const print = (label: string, text: string) => void events.push(`${label}: ${text}`);
+  const onFatal = (error: unknown) => void events.push(`fatal: ${errorMessage(error)}`);
+  const environment = { world, config, paths: dataPaths("/data"), print };
+  const runner = new ComponentRunner({ place: "agent", environment, onFatal });
+  const lifecycles = new Map<string, Lifecycle>();
+  /** Returns a component that records its starts and stops. Its value is the number of its starts. */
+  const recording = (name: string, more: Partial<ComponentDescriptor<object, number>> = {}, before?: () => unknown) => {
+    let starts = 0;
+    return defineComponent({
+      name,
+      runsIn: "agent",
+      ...more,
+      async start(_context, lifecycle) {
+        lifecycles.set(name, lifecycle);
+        await before?.();
+        events.push(`${name} starts`);
+        return started(++starts, () => events.push(`${name} stops`));
+      },
+    });
+  };
+  const statusOf = async (name: string) => (await runner.status()).find((each) => each.name === name);
+  return { world, runner, events, lifecycles, recording, statusOf };
+}
+
+const refuse = (): never => {
+  throw new Error("port 80 is taken");
+};
+
+describe("a list", () => {
+  test("starts from the top, stops from the bottom, and leaves out what is disabled", async () => {
+    const { runner, events, recording } = setUp();
+    const dns = recording("dns", { isEnabled: ({ disabled }) => !disabled.has("dns") });
+    await runner.start([recording("store"), dns, recording("api")]);
+    await Promise.all([runner.stop(), runner.stop()]);
+    expect(events).toEqual(["store starts", "api starts", "api stops", "store stops"]);
+    expect(await runner.status()).toEqual([]);
+  });
+
+  test("gives a component the environment, what it needs, and nothing else", async () => {
+    const { runner, recording } = setUp();
+    const port = defineSlot<number>("port");
+    const storage = defineSlot<number>("storage");
+    runner.provide(port, 6443);
+    const api = defineComponent({
+      name: "api",
+      runsIn: "agent",
+      needs: { port, storage },
+      start: ({ world: _world, config: _config, paths: _paths, print: _print, ...needs }) => started(needs),
+    });
+    await runner.start([recording("store", { provides: storage }), recording("other"), api]);
+    expect(runner.get(api)).toEqual({ port: 6443, storage: 1 });
+  });
+
+  test("starts an inner list side by side, and prints its lines in order", async () => {
+    const { runner, events } = setUp();
+    const secondHasStarted = Promise.withResolvers<void>();
+    const printing = (name: string, work: () => unknown) =>
+      defineComponent({
+        name,
+        runsIn: "agent",
+        async start({ print }) {
+          await work();
+          print(name, "ready");
+          return finished;
+        },
+      });
+    await runner.start([
+      [printing("first", () => secondHasStarted.promise), printing("second", secondHasStarted.resolve)],
+    ]);
+    expect(events).toEqual(["first: ready", "second: ready"]);
+  });
+
+  test("ends at the first component that cannot start", async () => {
+    const { runner, events, recording } = setUp();
+    const list = [recording("store"), recording("api", { onError: "restart" }, refuse), recording("kubelet")];
+    await expect(runner.start(list)).rejects.toThrow("port 80 is taken");
+    await runner.stop();
+    expect(events).toEqual(["store starts", "store stops"]);
+  });
+
+  test("is refused as a whole if a need comes too late or does not last, or a place is wrong", async () => {
+    const { runner, events, recording } = setUp();
+    const store = recording("store");
+    const proxy = recording("proxy", { onError: "restart" });
+    const early = recording("early", { needs: { store } });
+    const list = [
+      early,
+      store,
+      proxy,
+      recording("late", { needs: { proxy } }),
+      recording("dns", { runsIn: "services" }),
+    ];
+    await expect(runner.start(list)).rejects.toThrow(/early needs store.*late needs proxy.*dns runs in services/);
+    expect(events).toEqual([]);
+  });
+
+  test("stops the others although one does not stop in order", async () => {
+    const { world, runner, events, recording } = setUp();
+    await runner.start([
+      recording("store"),
+      defineComponent({ name: "api", runsIn: "agent", start: () => stoppedBy(refuse) }),
+    ]);
+    await runner.stop();
+    expect(events).toEqual(["store starts", "store stops"]);
+    expect(world.logs.map(({ message }) => message)).toEqual(["api did not stop in order"]);
+  });
+
+  test("does not wait for ever for a start that hangs, and stops the component if it starts after all", async () => {
+    const { world, runner, events, lifecycles, recording } = setUp();
+    const hanging = Promise.withResolvers<void>();
+    const list = [recording("store"), recording("api", {}, () => hanging.promise), recording("kubelet")];
+    const starting = runner.start(list).catch(errorMessage);
+    await world.advance(0);
+    const stopping = runner.stop();
+    await world.advance(5_000);
+    await stopping;
+    expect(lifecycles.get("api")!.signal.aborted).toBe(true);
+    hanging.resolve();
+    expect(await starting).toBe("the components were stopped while they started");
+    await world.advance(0);
+    expect(events).toEqual(["store starts", "store stops", "api starts", "api stops"]);
+  });
+});
+
+describe("a component that fails", () => {
+  test("starts again alone, at first at once and then after a pause, and is a problem meanwhile", async () => {
+    const { world, runner, events, lifecycles, recording, statusOf } = setUp();
+    const scheduler = recording("scheduler", { onError: "restart" });
+    await runner.start([recording("store"), scheduler]);
+    const live = runner.get(whileRunning(scheduler));
+    const first = lifecycles.get("scheduler")!;
+    first.fail(new Error("a bug"));
+    expect(live.current()).toBeUndefined();
+    await world.advance(0);
+    // The first run is over, so it cannot end the second one.
+    first.fail(new Error("an echo"));
+    expect(live.current()).toBe(2);
+
+    lifecycles.get("scheduler")!.fail(new Error("the bug again"));
+    const next = live.afterRestart();
+    await world.advance(999);
+    const problem = "it failed and starts again: the bug again";
+    expect(await statusOf("scheduler")).toEqual({
+      name: "scheduler",
+      runsIn: "agent",
+      state: "backOff",
+      restarts: 2,
+      problem,
+    });
+    await world.advance(1);
+    expect(await next).toBe(3);
+    expect(await statusOf("scheduler")).toEqual({ name: "scheduler", runsIn: "agent", state: "running", restarts: 2 });
+    expect(events.filter((event) => event.startsWith("store"))).toEqual(["store starts"]);
+  });
+
+  test("does not start again after it was stopped during its pause", async () => {
+    const { world, runner, events, lifecycles, recording } = setUp();
+    await runner.start([recording("scheduler", { onError: "restart" })]);
+    for (const _failure of [1, 2]) {
+      lifecycles.get("scheduler")!.fail(new Error("a bug"));
+      await world.advance(0);
+    }
+    await runner.stop();
+    expect(world.pendingTimers).toBe(0);
+    expect(events).toEqual(["scheduler starts", "scheduler stops", "scheduler starts", "scheduler stops"]);
+  });
+
+  test("ends the process unless it may restart", async () => {
+    const { runner, events, lifecycles, recording } = setUp();
+    await runner.start([recording("store")]);
+    lifecycles.get("store")!.fail(new Error("a bug"));
+    expect(events).toEqual(["store starts", "fatal: a bug"]);
+    expect(runner.injectError("store")).toBe(false);
+  });
+});
+
+test("a restart that a component asks for is no failure", async () => {
+  const { world, runner, events, lifecycles, recording } = setUp();
+  await runner.start([recording("controllers", { onError: "restart" })]);
+  lifecycles.get("controllers")!.restart();
+  await world.advance(0);
+  expect(events).toEqual(["controllers starts", "controllers stops", "controllers starts"]);
+  expect([runner.restarts.size, world.logs]).toEqual([0, []]);
+});
+
+test("a component waits for its condition, and is a problem for as long as it cannot start", async () => {
+  const { world, runner, recording, statusOf } = setUp();
+  const wanted = Promise.withResolvers<void>();
+  let isPortFree = false;
+  await runner.start([recording("ingress", { condition: () => wanted.promise }, () => isPortFree || refuse())]);
+  expect(await statusOf("ingress")).toMatchObject({ state: "waiting" });
+  wanted.resolve();
+  await world.advance(3_600_000);
+  expect(await statusOf("ingress")).toMatchObject({ problem: "it cannot start: port 80 is taken", restarts: 0 });
+  isPortFree = true;
+  await world.advance(10_000);
+  expect(await statusOf("ingress")).toEqual({ name: "ingress", runsIn: "agent", state: "running", restarts: 0 });
+});
+
+test("a nested list goes on without a component that cannot start, and the outer runner reports it", async () => {
+  const { runner, events, recording, statusOf } = setUp();
+  const store = recording("store");
+  await runner.start([store]);
+  const leader = runner.nested("leader");
+  await leader.start([
+    recording("backups", { runsIn: "leader", onError: "restart" }, refuse),
+    recording("scheduler", { runsIn: "leader", onError: "restart", needs: { store } }),
+  ]);
+  expect(await statusOf("backups")).toMatchObject({ runsIn: "leader", problem: "it cannot start: port 80 is taken" });
+  await leader.stop();
+  expect(events).toEqual(["store starts", "scheduler starts", "scheduler stops"]);
+  expect((await runner.status()).map(({ name }) => name)).toEqual(["store"]);
+});
+
+test("the status has what a component says about its health", async () => {
+  const { runner, recording } = setUp();
+  await runner.start([
+    recording("well", { health: () => undefined }),
+    recording("ill", { health: (starts) => `ill since start ${starts}` }),
+    recording("mute", { health: refuse }),
+  ]);
+  const problems = (await runner.status()).map(({ problem }) => problem);
+  expect(problems).toEqual([undefined, "ill since start 1", "its health is unknown: port 80 is taken"]);
+});

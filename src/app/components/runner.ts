@@ -1,0 +1,193 @@
+/** Starts, stops, restarts and reports the components of one process. */
+import { assert, type KeepRunning } from "#lib/base/index.ts";
+import { checkList, lastingValuesOf } from "./check-list.ts";
+import {
+  type Component,
+  type ComponentList,
+  defineComponent,
+  defineSlot,
+  type Dependency,
+  type Environment,
+  type Live,
+  type Place,
+  type Slot,
+  stoppedBy,
+} from "./component.ts";
+import { type ComponentState, Supervisor } from "./supervisor.ts";
+
+export interface RunnerOptions {
+  readonly place: Place;
+  readonly environment: Environment;
+  /** Receives the failure of a component whose `onError` is `exit`. */
+  readonly onFatal: (error: unknown) => void;
+}
+
+export interface ComponentStatus {
+  readonly name: string;
+  readonly runsIn: Place;
+  readonly state: ComponentState;
+  /** It counts the failures since the process has started. */
+  readonly restarts: number;
+  /** It is absent if the component is healthy. */
+  readonly problem?: string;
+}
+
+/** A component that needs this gets the runner that runs it. */
+export const ownRunner = defineSlot<ComponentRunner>("the runner");
+
+export class ComponentRunner {
+  readonly #options: RunnerOptions;
+  readonly #parent: ComponentRunner | undefined;
+  readonly #values: Map<Dependency<unknown>, unknown>;
+  /** These are the components of this runner's lists, in the order of their start. */
+  readonly #listed: Supervisor[] = [];
+  /** A runner shares these two with those that are nested in it. A component is in `#all` until it has stopped. */
+  readonly #all: Map<Dependency<unknown>, Supervisor>;
+  readonly #restarts: Map<string, number>;
+  #stopped: Promise<void> | undefined;
+
+  constructor(options: RunnerOptions, parent?: ComponentRunner) {
+    this.#options = options;
+    this.#parent = parent;
+    this.#values = new Map(parent && parent.#values).set(ownRunner, this);
+    this.#all = parent ? parent.#all : new Map();
+    this.#restarts = parent ? parent.#restarts : new Map();
+  }
+
+  /** Gives a value to the components that need `slot`. */
+  provide<Value>(slot: Slot<Value>, value: Value): void {
+    this.#values.set(slot, value);
+  }
+
+  /** Returns the value of a component that has started, or what `provide` was given. */
+  get<Value>(dependency: Dependency<Value>): Value {
+    if (dependency.follows !== undefined) return this.#follow(dependency.follows) as Value;
+    assert(this.#values.has(dependency), `${dependency.name} has not started`);
+    return this.#values.get(dependency) as Value;
+  }
+
+  /**
+   * Starts the components in the order of the list. Rejects with the error of the first one that cannot start; the caller
+   * must then call `stop`. A later list may need the components of an earlier one.
+   */
+  async start(list: ComponentList): Promise<void> {
+    const { place, environment } = this.#options;
+    const mistakes = checkList(list, place, this.#values.keys());
+    assert(mistakes.length === 0, mistakes.join("; "));
+    for (const step of list) {
+      if (this.#stopped !== undefined) throw new Error("the components were stopped while they started");
+      const components = [step].flat().filter(({ descriptor }) => descriptor.isEnabled?.(environment.config) ?? true);
+      if (Array.isArray(step)) await this.#startSideBySide(components);
+      else if (components[0] !== undefined) await this.#startListed(components[0], environment.print);
+    }
+  }
+
+  /** Stops the components in the opposite order of their start. Never rejects, and may be called again. */
+  stop(): Promise<void> {
+    return (this.#stopped ??= this.#stopListed());
+  }
+
+  /**
+   * Returns a runner for components that come and go together, such as those of the leader. They may need the components
+   * that have started here. No user waits for their start, so one that cannot start is reported and tried again.
+   */
+  nested(place: Place): ComponentRunner {
+    return new ComponentRunner({ ...this.#options, place }, this);
+  }
+
+  /** Runs a component that is in no list, such as one controller, until the caller stops it. */
+  readonly keepRunning: KeepRunning = async (name, start) => {
+    const component = defineComponent({
+      name,
+      runsIn: this.#options.place,
+      onError: "restart",
+      async start() {
+        const running = await start();
+        return stoppedBy(() => running.stop());
+      },
+    });
+    const supervisor = this.#supervise(component, () => undefined);
+    await supervisor.start();
+    return { stop: () => this.#stopOne(supervisor) };
+  };
+
+  /** Reports every component of this process that is enabled. */
+  status(): Promise<readonly ComponentStatus[]> {
+    const statuses = [...this.#all.values()].map(async (supervisor): Promise<ComponentStatus> => {
+      const { name, runsIn } = supervisor.descriptor;
+      const problem = await supervisor.problem();
+      const status = { name, runsIn, state: supervisor.state, restarts: this.#restarts.get(name) ?? 0 };
+      return problem === undefined ? status : { ...status, problem };
+    });
+    return Promise.all(statuses);
+  }
+
+  /** It has the number of failures by the name of the component. Components that never failed are absent. */
+  get restarts(): ReadonlyMap<string, number> {
+    return this.#restarts;
+  }
+
+  /** Lets an error escape from a component, for tests with faults. Returns false if no such component restarts here. */
+  injectError(name: string): boolean {
+    const supervisor = [...this.#all.values()].find(({ descriptor }) => descriptor.name === name);
+    if (supervisor?.descriptor.onError !== "restart") return false;
+    supervisor.injectError();
+    return true;
+  }
+
+  /** The lines of the components are printed in the order of the list, whichever component is faster. */
+  async #startSideBySide(components: readonly Component[]): Promise<void> {
+    const starts = components.map(async (component) => {
+      const lines: Parameters<Environment["print"]>[] = [];
+      await this.#startListed(component, (...line) => void lines.push(line));
+      return lines;
+    });
+    for (const line of (await Promise.all(starts)).flat()) this.#options.environment.print(...line);
+  }
+
+  async #startListed(component: Component, print: Environment["print"]): Promise<void> {
+    let isFirstStart = true;
+    const supervisor = this.#supervise(component, (label, text) => void (isFirstStart && print(label, text)));
+    this.#listed.push(supervisor);
+    await supervisor.start();
+    isFirstStart = false;
+    for (const dependency of lastingValuesOf(component)) this.#values.set(dependency, supervisor.value);
+  }
+
+  #supervise(component: Component, print: Environment["print"]): Supervisor {
+    const { name, descriptor } = component;
+    const { environment, onFatal } = this.#options;
+    const needs = Object.entries(descriptor.needs ?? {}).map(([key, dependency]) => [key, this.get(dependency)]);
+    const supervisor = new Supervisor({
+      descriptor,
+      context: { ...environment, print, ...Object.fromEntries(needs) },
+      repeatsFirstStart:
+        descriptor.condition !== undefined || (this.#parent !== undefined && descriptor.onError === "restart"),
+      onRestart: () => this.#restarts.set(name, (this.#restarts.get(name) ?? 0) + 1),
+      onFatal,
+    });
+    this.#all.set(component, supervisor);
+    return supervisor;
+  }
+
+  #follow(component: Dependency<unknown>): Live<unknown> {
+    const current = () => this.#all.get(component)?.value;
+    return {
+      current,
+      afterRestart: async () => {
+        await this.#all.get(component)?.restarted();
+        return current();
+      },
+      stop: async () => this.#all.get(component)?.stop(),
+    };
+  }
+
+  async #stopListed(): Promise<void> {
+    for (const supervisor of this.#listed.toReversed()) await this.#stopOne(supervisor);
+  }
+
+  async #stopOne(supervisor: Supervisor): Promise<void> {
+    await supervisor.stop();
+    for (const [component, each] of this.#all) if (each === supervisor) this.#all.delete(component);
+  }
+}

@@ -1,0 +1,5 @@
+/** Returns the command that starts this program: the compiled binary, or Bun with the entry file. */
+export function agentCommand(): readonly string[] {
+  const compiled = process.argv[1]?.startsWith("/$bunfs/") ?? true;
+  return compiled ? [process.execPath] : [process.execPath, process.argv[1] ?? "cmd/agent/main.ts"];
+}

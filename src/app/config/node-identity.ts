@@ -1,0 +1,44 @@
+/** The `node.json` of a running node. Each change is on the disk before its method returns. */
+import { equalJson } from "#lib/base/index.ts";
+import { type NodeFile, type NodeFileCluster, writeNodeFile } from "./node-file.ts";
+
+export class NodeIdentity {
+  /** The data directory was empty. */
+  readonly isFirstStart: boolean;
+  readonly #path: string;
+  #file: NodeFile;
+
+  constructor(path: string, file: NodeFile, { isFirstStart }: { readonly isFirstStart: boolean }) {
+    this.isFirstStart = isFirstStart;
+    this.#path = path;
+    this.#file = file;
+  }
+
+  get cluster(): NodeFileCluster {
+    return this.#file.cluster;
+  }
+
+  /** It is undefined until the node has had pods. */
+  get podCidr(): string | undefined {
+    return this.#file.nodePodCidr;
+  }
+
+  /** Writes the file that the constructor was given. It has the flags of this start, which must have worked so far. */
+  save(): void {
+    writeNodeFile(this.#path, this.#file);
+  }
+
+  setPodCidr(nodePodCidr: string): void {
+    this.#change({ ...this.#file, nodePodCidr });
+  }
+
+  changeCluster(change: Partial<Pick<NodeFileCluster, "servers" | "hasLeft" | "role" | "memberId">>): void {
+    this.#change({ ...this.#file, cluster: { ...this.cluster, ...change } });
+  }
+
+  #change(next: NodeFile): void {
+    if (equalJson(next, this.#file)) return;
+    this.#file = next;
+    this.save();
+  }
+}

@@ -1,8 +1,0 @@
-/** What both sides of the control socket agree on. */
-import { join } from "node:path";
-import { formats } from "#lib/base/index.ts";
-import { PackedFormat } from "#lib/pack/index.ts";
-
-export const controlRequestFormat = new PackedFormat<unknown>("request to the agent", formats.controlSocket.writes);
-export const controlAnswerFormat = new PackedFormat<unknown>("answer of the agent", formats.controlSocket.writes);
-export const socketPath = (dataDirectory: string): string => join(dataDirectory, "agent.sock");

@@ -1,0 +1,71 @@
+/** The leader is the server that has won the election. These components run on it for as long as it leads. */
+import { within } from "#lib/base/index.ts";
+import { LeaderTaskRunner } from "#store/cluster/index.ts";
+import { nodeIdentity } from "./common/node.ts";
+import { type ComponentList, defineComponent, finished, started } from "./components/component.ts";
+import { ownRunner } from "./components/runner.ts";
+import { apiServiceAvailability } from "./leader/api-services.ts";
+import { controllers } from "./leader/controllers.ts";
+import { authorityRotation, certificateWarnings, encryptionKeys } from "./leader/keys.ts";
+import { deletedWorkers, raftMembership } from "./leader/membership.ts";
+import { nodeAutoscaler } from "./leader/node-autoscaler.ts";
+import { scheduledBackups } from "./leader/scheduled-backups.ts";
+import { scheduler } from "./leader/scheduler.ts";
+import { leaderKey, onSettled } from "./leader/term.ts";
+import { upgradeRollout } from "./leader/upgrade-rollout.ts";
+import { isFirstNode } from "./server/pod-network.ts";
+import { store } from "./server/store.ts";
+
+export const leaderComponents: ComponentList = [
+  raftMembership,
+  encryptionKeys,
+  deletedWorkers,
+  authorityRotation,
+  certificateWarnings,
+  controllers,
+  scheduler,
+  nodeAutoscaler,
+  apiServiceAvailability,
+  scheduledBackups,
+  upgradeRollout,
+];
+
+/** This component of every server takes part in the election, and runs the list above in each term that it wins. */
+export const leadership = defineComponent({
+  name: "leadership",
+  runsIn: "agent",
+  needs: { runner: ownRunner, store },
+  start({ world, runner, store }) {
+    const settled = Promise.withResolvers<void>();
+    const terms = new LeaderTaskRunner({
+      world,
+      async start(key) {
+        const leader = runner.nested("leader");
+        leader.provide(leaderKey, key);
+        leader.provide(onSettled, settled.resolve);
+        await leader.start(leaderComponents);
+        return leader;
+      },
+    });
+    const election = store.elect(terms);
+    return started({ settled: settled.promise }, async () => {
+      // The components stop before the leadership is given up, so those of the next leader do not run beside them.
+      await terms.close();
+      await election.close();
+    });
+  },
+});
+
+const settleMsMax = 10_000;
+
+/** A new cluster is ready when its controllers have made the ServiceAccounts, the IngressClass and their definitions. */
+export const firstObjects = defineComponent({
+  name: "first objects of the cluster",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, store, leadership },
+  async start({ world, identity, store, leadership }) {
+    const isNewCluster = identity.isFirstStart && isFirstNode(identity.cluster) && store.member !== undefined;
+    if (isNewCluster) await within(world.clock, settleMsMax, { result: leadership.settled, late: undefined });
+    return finished;
+  },
+});

@@ -1,0 +1,11 @@
+import { defineComponent, stoppedBy } from "../components/component.ts";
+import { apiServer } from "../server/api-server.ts";
+import { leaderKey } from "./term.ts";
+
+export const apiServiceAvailability = defineComponent({
+  name: "availability of APIServices",
+  runsIn: "leader",
+  needs: { apiServer, leaderKey },
+  onError: "restart",
+  start: ({ apiServer, leaderKey }) => stoppedBy(apiServer.keepApiServices(leaderKey)),
+});

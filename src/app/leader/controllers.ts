@@ -1,0 +1,96 @@
+/** The controllers. `src/control/controllers/list.ts` names them, and each of them restarts alone. */
+import { refuseNamesOfApi } from "#cluster/certificates/index.ts";
+import {
+  alwaysOnControllers,
+  kubeletServingSigner,
+  type LoadBalancerOptions,
+  startControllers,
+} from "#control/controllers/index.ts";
+import { type Cidr, cidrsOf, followClockSteps, type World } from "#lib/base/index.ts";
+import { type ClusterPki, fingerprintOf, signCertificateRequest } from "#lib/pki/index.ts";
+import { NodeProber } from "#store/cluster/index.ts";
+import { tryConnect } from "../checks/try-connect.ts";
+import { defineComponent, stoppedBy } from "../components/component.ts";
+import { ownRunner } from "../components/runner.ts";
+import { localAddress } from "../config/addresses.ts";
+import { clusterPorts, portUser } from "../config/cluster-ports.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { apiServer } from "../server/api-server.ts";
+import { certificates } from "../server/certificates.ts";
+import { controllerUser, localClient } from "../server/identities.ts";
+import { store } from "../server/store.ts";
+import { hostCertificateIssuer } from "./host-certificates.ts";
+import { leaderKey, onSettled } from "./term.ts";
+
+export const controllers = defineComponent({
+  name: "controllers",
+  runsIn: "leader",
+  needs: { runner: ownRunner, store, certificates, apiServer, leaderKey, onSettled },
+  onError: "restart",
+  start({ world, config, runner, store, certificates, apiServer, leaderKey, onSettled }, { restart }) {
+    const { pki } = certificates;
+    const prober = new NodeProber({
+      world,
+      storage: store.storage,
+      name: config.nodeName,
+      connect: tryConnect,
+      leaderKey,
+    });
+    const running = startControllers({
+      world,
+      keepRunning: runner.keepRunning,
+      names: config.disabled.has("controllers") ? alwaysOnControllers : undefined,
+      clientFor: (name) =>
+        localClient(apiServer, { user: controllerUser(name), userAgent: "kube-controller-manager", leaderKey }),
+      options: {
+        // With this list, pods also reach kubelets. kubelet-names.ts tells why that is safe.
+        rootCa: pki.ca.trusted + pki.kubeletCa.trusted,
+        tokenKeyId: fingerprintOf(pki.tokenKeys[0]!),
+        clusterCidr: config.podCidr,
+        ...(config.disabled.has("dns") ? {} : { dnsAddress: config.dnsAddress }),
+        ...(config.disabled.has("load-balancer") ? {} : { loadBalancer: loadBalancerOptions(config) }),
+        ...(config.disabled.has("ingress") ? {} : ingressOptions(world, config)),
+        // With `--api-only`, all objects wait, and their authors know it.
+        ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
+        volumeSnapshots: !config.disabled.has("volume-snapshots"),
+        certificateSigner: certificateSigner(pki, cidrsOf(config.serviceCidr)),
+        probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
+      },
+    });
+    void running.settled().then(onSettled);
+    const stack = new AsyncDisposableStack();
+    stack.defer(() => running.stop());
+    // Controllers write the authorities into objects, and wait for moments in wall time.
+    stack.defer(certificates.follow(["ca", "kubeletCa", "tokenKeys"], restart));
+    stack.defer(followClockSteps(world.clock, restart));
+    return stoppedBy(stack);
+  },
+});
+
+type Options = Parameters<typeof startControllers>[0]["options"];
+
+const certificateSigner = (pki: ClusterPki, serviceCidrs: readonly Cidr[]): Options["certificateSigner"] => ({
+  async sign(request, options) {
+    if (options.signerName !== kubeletServingSigner) return signCertificateRequest(pki.ca, request, options);
+    return refuseNamesOfApi(await signCertificateRequest(pki.kubeletCa, request, options), serviceCidrs);
+  },
+});
+
+function ingressOptions(world: World, config: NodeConfig): Pick<Options, "ingress" | "hostCertificates"> {
+  const { nodeName: name, httpPort, httpsPort } = config;
+  return {
+    ingress: { userOfPort: (port) => portUser(config, port) },
+    hostCertificates: hostCertificateIssuer(world, { name, address: localAddress(config), httpPort, httpsPort }),
+  };
+}
+
+function loadBalancerOptions(config: NodeConfig): LoadBalancerOptions {
+  return {
+    cluster: clusterPorts(config),
+    nodePorts: config.nodePorts,
+    networks: new Map([
+      ["the addresses of pods", config.podCidr],
+      ["the addresses of Services", config.serviceCidr],
+    ]),
+  };
+}

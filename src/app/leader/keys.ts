@@ -1,0 +1,35 @@
+/** The leader rotates the cluster's keys and authorities, and watches the certificates of all nodes. */
+import { continueRotations, reportCertificateWarnings } from "#cluster/certificates/index.ts";
+import { defineComponent, stoppedBy } from "../components/component.ts";
+import { apiServer } from "../server/api-server.ts";
+import { encryption } from "../server/encryption.ts";
+import { controllerManager, localClient } from "../server/identities.ts";
+import { store } from "../server/store.ts";
+import { leaderKey } from "./term.ts";
+
+export const encryptionKeys = defineComponent({
+  name: "rotation of encryption keys",
+  runsIn: "leader",
+  needs: { encryption, leaderKey },
+  onError: "restart",
+  start: ({ encryption, leaderKey }) => stoppedBy(encryption.lead(leaderKey)),
+});
+
+export const authorityRotation = defineComponent({
+  name: "rotation of authorities",
+  runsIn: "leader",
+  needs: { store, leaderKey },
+  onError: "restart",
+  start: ({ world, store, leaderKey }) => stoppedBy(continueRotations({ world, storage: store.storage, leaderKey })),
+});
+
+export const certificateWarnings = defineComponent({
+  name: "warnings about certificates",
+  runsIn: "leader",
+  needs: { store, apiServer, leaderKey },
+  onError: "restart",
+  start({ world, store, apiServer, leaderKey }) {
+    const client = localClient(apiServer, { user: controllerManager, userAgent: "agent", leaderKey });
+    return stoppedBy(reportCertificateWarnings({ world, storage: store.storage, client }));
+  },
+});

@@ -1,0 +1,43 @@
+/** The leader decides which servers vote, and which nodes belong to the cluster. */
+import { removeWorkersOfDeletedNodes } from "#cluster/membership/index.ts";
+import { MembershipReconciler } from "#store/cluster/index.ts";
+import { defineComponent, stoppedBy } from "../components/component.ts";
+import { apiServer } from "../server/api-server.ts";
+import { controllerManager, localClient, nodeState } from "../server/identities.ts";
+import { store } from "../server/store.ts";
+import { leaderKey } from "./term.ts";
+
+export const raftMembership = defineComponent({
+  name: "membership of Raft",
+  runsIn: "leader",
+  needs: { store, apiServer, leaderKey },
+  onError: "restart",
+  async start({ world, config, store, apiServer, leaderKey }) {
+    const reconciler = new MembershipReconciler({
+      world,
+      storage: store.storage,
+      leaderKey,
+      member: store.member,
+      votersMax: config.votersMax,
+      replaceAfterMs: config.replaceAfterMs,
+      isNodeReady: async (name) => (await nodeState(apiServer, name)) === "ready",
+      publish(servers) {
+        const endpoints = servers.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "");
+        return apiServer.publishEndpoints(endpoints, leaderKey);
+      },
+    });
+    await reconciler.start();
+    return stoppedBy(() => reconciler.stop());
+  },
+});
+
+export const deletedWorkers = defineComponent({
+  name: "workers of deleted Nodes",
+  runsIn: "leader",
+  needs: { store, apiServer, leaderKey },
+  onError: "restart",
+  start({ world, store, apiServer, leaderKey }) {
+    const client = localClient(apiServer, { user: controllerManager, userAgent: "agent", leaderKey });
+    return stoppedBy(removeWorkersOfDeletedNodes({ world, storage: store.storage, leaderKey, client }));
+  },
+});

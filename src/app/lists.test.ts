@@ -1,0 +1,29 @@
+import { expect, test } from "bun:test";
+import { endNode, nodeIdentity } from "./common/node.ts";
+import { checkList, lastingValuesOf } from "./components/check-list.ts";
+import type { ComponentList } from "./components/component.ts";
+import { ownRunner } from "./components/runner.ts";
+import { leaderComponents, leadership } from "./leader.ts";
+import { leaderKey, onSettled } from "./leader/term.ts";
+import { serverComponents } from "./server.ts";
+import { workerComponents } from "./worker.ts";
+
+const given = [ownRunner, nodeIdentity, endNode];
+const valuesOf = (list: ComponentList) => list.flat().flatMap(lastingValuesOf);
+
+test("each component of a server and of a worker comes after those that it needs", () => {
+  expect(checkList(serverComponents, "agent", given)).toEqual([]);
+  expect(checkList(workerComponents, "agent", given)).toEqual([]);
+});
+
+test("the components of the leader need only what has started before the election", () => {
+  const before = valuesOf(serverComponents.slice(0, serverComponents.indexOf(leadership)));
+  expect(checkList(leaderComponents, "leader", [...given, ...before, leaderKey, onSettled])).toEqual([]);
+});
+
+test("the names of the components in the agent's process are unique", () => {
+  for (const list of [[...serverComponents, ...leaderComponents], workerComponents]) {
+    const names = list.flat().map(({ name }) => name);
+    expect(names.filter((name, at) => names.indexOf(name) !== at)).toEqual([]);
+  }
+});

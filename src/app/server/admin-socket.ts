@@ -1,0 +1,61 @@
+import { renewAllCertificates } from "#cluster/certificates/index.ts";
+import { leaveCluster } from "#cluster/membership/index.ts";
+import { serveAdminSocket } from "../admin-socket/socket.ts";
+import { commonAdministration } from "../common/admin-socket.ts";
+import { kubeletProcess } from "../common/kubelet.ts";
+import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
+import { subprocesses } from "../common/subprocesses.ts";
+import { defineComponent, stoppedBy, whileRunning } from "../components/component.ts";
+import { ownRunner } from "../components/runner.ts";
+import { Backups } from "./backups.ts";
+import { certificateRenewal } from "./certificate-renewal.ts";
+import { encryption } from "./encryption.ts";
+import { store } from "./store.ts";
+
+export const adminSocket = defineComponent({
+  name: "admin socket",
+  runsIn: "agent",
+  needs: {
+    runner: ownRunner,
+    subprocesses,
+    kubelet: whileRunning(kubeletProcess),
+    identity: nodeIdentity,
+    client: nodeClient,
+    store,
+    encryption,
+    renewal: certificateRenewal,
+    endNode,
+  },
+  start({
+    world,
+    config,
+    paths,
+    runner,
+    subprocesses,
+    kubelet,
+    identity,
+    client,
+    store,
+    encryption,
+    renewal,
+    endNode,
+  }) {
+    const backups = new Backups({ world, config, paths, store });
+    const socket = serveAdminSocket(paths.root, {
+      ...commonAdministration({ config, runner, subprocesses, kubelet }),
+      saveBackup: (path) => backups.save(path),
+      encryption,
+      storage: store.storage,
+      member: store.member,
+      rotateCertificates: () => renewAllCertificates(renewal),
+      async leave(request) {
+        const replica = store.member && { member: store.member, isRemoved: store.expectRemoval() };
+        const answer = await leaveCluster({ world, client, replica, stopKubelet: kubelet.stop }, request);
+        identity.changeCluster({ hasLeft: true });
+        endNode("left");
+        return answer;
+      },
+    });
+    return stoppedBy(() => socket.close());
+  },
+});

@@ -1,0 +1,144 @@
+/** The API server of a server. Only clients in this process reach it until `apiListeners` has started. */
+import { readFileSync } from "node:fs";
+import { resources } from "#api/index.ts";
+import { createApiServer, createKubeletConnector, createWorkerThread } from "#apiserver/index.ts";
+import { createClusterApi, isAccepted } from "#cluster/api/index.ts";
+import { readCertificateList } from "#cluster/certificates/index.ts";
+import { BinaryStore } from "#cluster/upgrade/io.ts";
+import { alwaysOnControllers, controllerPermissions } from "#control/controllers/index.ts";
+import { LoopLag } from "#lib/metrics/index.ts";
+import { nodeClient, nodeIdentity } from "../common/node.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { ownRunner } from "../components/runner.ts";
+import { serviceAccountIssuer } from "../config/access-config.ts";
+import { kubernetesVersion, versionInfo } from "../config/version.ts";
+import { accessSettings, followAccess } from "./access.ts";
+import { admissionSettings } from "./admission.ts";
+import { auditLog } from "./audit.ts";
+import { certificates, firstAddresses } from "./certificates.ts";
+import { componentStatuses } from "./component-statuses.ts";
+import { encryption } from "./encryption.ts";
+import { history } from "./history.ts";
+import { administrator, localClient, nodeState, nodeUser } from "./identities.ts";
+import { nodeMetrics } from "./metrics.ts";
+import { builtSites } from "./sites.ts";
+import { store } from "./store.ts";
+import { frontProxyTls, kubeletClientTls, serviceAccountKeys } from "./tls-options.ts";
+
+export const loopLag = defineComponent({
+  name: "lag of the event loop",
+  runsIn: "agent",
+  start({ world }) {
+    const lag = new LoopLag(world.clock);
+    lag.start();
+    return started(lag, () => lag.stop());
+  },
+});
+
+export const apiServer = defineComponent({
+  name: "API server",
+  runsIn: "agent",
+  needs: {
+    identity: nodeIdentity,
+    runner: ownRunner,
+    certificates,
+    addresses: firstAddresses,
+    store,
+    history,
+    encryption,
+    audit: auditLog,
+    access: accessSettings,
+    loopLag,
+  },
+  async start({
+    world,
+    config,
+    paths,
+    identity,
+    runner,
+    certificates,
+    addresses,
+    store,
+    history,
+    encryption,
+    audit,
+    access,
+    loopLag,
+  }) {
+    const { pki } = certificates;
+    const { storage, member } = store;
+    const binaries = new BinaryStore(paths.upgrade);
+    // An interrupted `agent upgrade` leaves its uploads behind.
+    binaries.removeUploads();
+    const server = await createApiServer({
+      world,
+      access,
+      audit,
+      storage: encryption.storage,
+      past: history && encryption.past(history),
+      resources,
+      serviceAccounts: serviceAccountKeys(certificates, serviceAccountIssuer(config)),
+      serviceCidr: config.serviceCidr,
+      nodePortRange: config.nodePorts,
+      externalIpRanges: config.externalIpRanges,
+      advertise: { addresses: [addresses.advertise], port: config.apiPort },
+      isOneOfSeveral: true,
+      extension: (api) =>
+        createClusterApi({
+          world,
+          storage,
+          member,
+          pki,
+          client: localClient(api, { user: administrator, userAgent: "agent" }),
+          clusterId: identity.cluster.clusterId,
+          settings: identity.cluster.settings,
+          version: kubernetesVersion,
+          votersMax: config.votersMax,
+          nodeState: (name) => nodeState(api, name),
+          readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
+          binaries: config.disabled.has("upgrade") ? undefined : binaries,
+        }),
+      sites: config.disabled.has("web") ? undefined : builtSites(),
+      version: versionInfo,
+      kubelet: createKubeletConnector(kubeletClientTls(pki)),
+      isAccepted: (user) => isAccepted(storage, user),
+      frontProxy: frontProxyTls(certificates),
+      controllerRules: controllerPermissions(config.isApiOnly ? alwaysOnControllers : undefined),
+      isPlain: config.isApiOnly,
+      admission: admissionSettings(config),
+      workerThread: createWorkerThread({ fieldTracking: "all" }),
+      checks: encryption.checks,
+      components: componentStatuses(config, storage),
+      async moreMetrics() {
+        const { nodes } = await readCertificateList(storage, { nowMs: world.clock.now(), serializable: true });
+        const own = await nodeMetrics(member, loopLag.histogram(), runner.restarts, nodes);
+        return own + encryption.metrics();
+      },
+    });
+    await using stack = new AsyncDisposableStack();
+    stack.defer(() => server.close());
+    await server.ready;
+    return started(server, stack.move());
+  },
+});
+
+/** It applies changes of the files of authentication and authorization. */
+export const accessFiles = defineComponent({
+  name: "files of users and rights",
+  runsIn: "agent",
+  needs: { apiServer, settings: accessSettings },
+  start({ world, config, apiServer, settings }) {
+    const follower = followAccess(config, world, { apiServer, settings });
+    return started(follower, follower.stop);
+  },
+  health: (follower) => follower.problem(),
+});
+
+export const clientOfServer = defineComponent({
+  name: "client of the node",
+  runsIn: "agent",
+  needs: { apiServer },
+  provides: nodeClient,
+  start: ({ config, apiServer }) =>
+    started(localClient(apiServer, { user: nodeUser(config.nodeName), userAgent: "kubelet" })),
+});

@@ -1,0 +1,49 @@
+/** The encryption of the store, with its keys on the disk of this server. See src/apiserver/encryption. */
+import { resources } from "#api/index.ts";
+import { Encryption, EncryptionConfigurationError } from "#apiserver/encryption/index.ts";
+import { readNodes } from "#store/cluster/index.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { keyFile } from "../config/key-file.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { file } from "../config/read-flag.ts";
+import { certificates } from "./certificates.ts";
+import { quorum } from "./quorum.ts";
+import { store } from "./store.ts";
+
+export const encryption = defineComponent({
+  name: "encryption",
+  runsIn: "agent",
+  needs: { store, certificates, quorum },
+  async start({ world, config, paths, store, certificates }) {
+    const { storage } = store;
+    const { pki } = certificates;
+    const { encryptionConfigFile: path } = config;
+    const starting = Encryption.start({
+      world: { ...world, log: world.log.with({ component: "encryption" }) },
+      storage,
+      definitions: resources,
+      file: keyFile(paths.encryptionKeys),
+      name: config.nodeName,
+      async servers() {
+        const nodes = await readNodes(storage, true);
+        return nodes.filter(({ role }) => role === "server").map(({ name }) => name);
+      },
+      // Every server has the authority's key. The store, its backups and an external etcd do not.
+      sharedSecret: pki.ca.key,
+      keepKeysMs: config.historyAgeMs,
+      ...(path === undefined ? {} : { configuration: configurationFile(path, config) }),
+    });
+    const running = await starting.catch((error: unknown) => {
+      if (!(error instanceof EncryptionConfigurationError)) throw error;
+      throw new ConfigError(`${path}: ${error.message.replaceAll("\n", `\n${path}: `)}`, { cause: error });
+    });
+    certificates.follow(["ca"], () => running.share(pki.ca.key));
+    return started(running, () => running.close());
+  },
+});
+
+const configurationFile = (path: string, { reloadsEncryptionConfig }: NodeConfig) => ({
+  reloads: reloadsEncryptionConfig === "true",
+  read: async () => file(path, "--encryption-provider-config"),
+});

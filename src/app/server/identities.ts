@@ -1,0 +1,51 @@
+/** The users as which the components of a server call its API server. ARCHITECTURE.md lists all identities. */
+import type { Client } from "#api/client/index.ts";
+import { createLocalClient } from "#api/client/io.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { ApiServer, UserInfo } from "#apiserver/index.ts";
+import { informerIdentity } from "#control/controllers/index.ts";
+import type { NodeState } from "#store/cluster/index.ts";
+import type { LeaderKey } from "#store/mvcc/index.ts";
+import { userAgentOf } from "../config/version.ts";
+
+export const administrator: UserInfo = { username: "system:admin", groups: ["system:masters", "system:authenticated"] };
+
+export function systemUser(username: string): UserInfo {
+  return { username, groups: ["system:authenticated"] };
+}
+
+export const controllerManager = systemUser("system:kube-controller-manager");
+
+export function nodeUser(nodeName: string): UserInfo {
+  return { username: `system:node:${nodeName}`, groups: ["system:nodes", "kubun:servers", "system:authenticated"] };
+}
+
+/**
+ * Each controller has the ServiceAccount that it has upstream. The informers that they share act as the controller
+ * manager.
+ */
+export function controllerUser(name: string): UserInfo {
+  if (name === informerIdentity) return controllerManager;
+  return { username: `system:serviceaccount:kube-system:${name}`, groups: ["system:authenticated"] };
+}
+
+/** A client of the API server in this process. Its requests pass authorization and admission like all others. */
+export function localClient(
+  apiServer: Pick<ApiServer, "handle">,
+  as: { readonly user: UserInfo; readonly userAgent: string; readonly leaderKey?: LeaderKey },
+): Client {
+  return createLocalClient({
+    transport: (request) => apiServer.handle(request, as.user, as.leaderKey),
+    userAgent: userAgentOf(as.userAgent),
+  });
+}
+
+/** By its status. A Node that cannot be read counts as one that is not ready. */
+export async function nodeState(apiServer: Pick<ApiServer, "handle">, name: string): Promise<NodeState> {
+  const request = new Request(`https://kubernetes.default.svc/api/v1/nodes/${encodeURIComponent(name)}`);
+  const response = await apiServer.handle(request, administrator);
+  if (response.status === 404) return "absent";
+  const { status } = (await response.json()) as Node;
+  const isReady = response.ok && status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
+  return isReady ? "ready" : "not ready";
+}

@@ -1,0 +1,83 @@
+/** The records of the nodes in the store: this server writes its own, and follows those of the others. */
+import { renewCertificates } from "#cluster/certificates/index.ts";
+import { NodeRecordWatcher } from "#cluster/membership/index.ts";
+import { followClockSteps, isLoopbackIp, joinHostPort, repeat } from "#lib/base/index.ts";
+import { publicKeyOf } from "#lib/pki/index.ts";
+import { putNode, type ServerAddress } from "#store/cluster/index.ts";
+import { nodeIdentity, podNetwork } from "../common/node.ts";
+import { defineComponent, finished, started } from "../components/component.ts";
+import { formatKubeconfig, writeKubeconfig } from "../config/kubeconfig.ts";
+import { servesEtcd } from "../preflight/preflight.ts";
+import { apiListeners } from "./api-listeners.ts";
+import { certificateRenewal } from "./certificate-renewal.ts";
+import { certificates } from "./certificates.ts";
+import { store } from "./store.ts";
+
+/** Certificates are checked in this interval while a node runs, also because its clock can be changed. */
+const renewalPeriodMs = 60_000;
+
+/** When nodes join or leave, the certificates, `node.json` and the administrator's kubeconfig get their names. */
+export const nodeRecords = defineComponent({
+  name: "records of nodes",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, store, certificates, renewal: certificateRenewal, network: podNetwork },
+  start({ world, config, paths, print, identity, store, certificates: { pki }, renewal, network }) {
+    const writeAdminKubeconfig = (servers: readonly ServerAddress[]): void => {
+      const text = formatKubeconfig({
+        server: network.addresses.server,
+        ca: pki.ca.trusted,
+        client: pki.admin,
+        user: "kubernetes-admin",
+        context: "kubun",
+        others: servers.map(({ name, address, port }) => ({ name, server: `https://${joinHostPort(address, port)}` })),
+      });
+      for (const path of new Set([paths.kubeconfig, config.kubeconfigPath])) writeKubeconfig(path, text);
+    };
+    writeAdminKubeconfig([]);
+    print("kubeconfig", config.kubeconfigPath);
+
+    const records = new NodeRecordWatcher({
+      world,
+      storage: store.storage,
+      async onNodes(nodes) {
+        await renewCertificates(renewal, nodes);
+        const servers = nodes
+          .filter(({ role, name }) => role === "server" && name !== config.nodeName)
+          .map(({ name, address, apiPort }) => ({ name, address, port: apiPort }));
+        identity.changeCluster({ servers });
+        writeAdminKubeconfig(servers);
+      },
+    });
+    const stack = new AsyncDisposableStack();
+    records.start();
+    stack.defer(() => records.stop());
+    stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
+    stack.defer(followClockSteps(world.clock, () => records.refresh()));
+    return started(records, stack);
+  },
+});
+
+/** It tells the cluster that this server serves the API, and at which addresses. */
+export const registration = defineComponent({
+  name: "record of this server",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, store, certificates, network: podNetwork, apiListeners },
+  async start({ config, identity, store, certificates, network: { addresses } }) {
+    identity.save();
+    await putNode(store.storage, {
+      name: config.nodeName,
+      role: "server",
+      wants: config.role === "voter" ? "voter" : "auto",
+      memberId: identity.cluster.memberId,
+      peerAddress: store.member === undefined ? "" : joinHostPort(addresses.node, config.peerPort),
+      address: addresses.node,
+      endpoint: isLoopbackIp(addresses.advertise) ? "" : addresses.advertise,
+      apiPort: config.apiPort,
+      etcdAddress: servesEtcd(config) ? joinHostPort(config.etcdListen.address, config.etcdListen.port) : "",
+      zone: config.labels["topology.kubernetes.io/zone"] ?? "",
+      isEligible: true,
+      nodeKey: publicKeyOf(certificates.pki.nodeKey),
+    });
+    return finished;
+  },
+});

@@ -1,0 +1,37 @@
+/** A server prepares its pod network as early as it knows its range of pod addresses. */
+import { nodeClient, nodeIdentity, type PodNetwork, podNetwork } from "../common/node.ts";
+import { findPodCidr, preparePodNetwork } from "../common/pod-network.ts";
+import { subprocesses } from "../common/subprocesses.ts";
+import { defineComponent, finished, type Started, started } from "../components/component.ts";
+import { firstNodeCidr } from "../config/addresses.ts";
+import type { NodeFileCluster } from "../config/node-file.ts";
+
+/**
+ * The first node of a cluster always has the first range, and a node that starts again has its range in `node.json`. For
+ * all other servers the value is undefined.
+ */
+export const earlyPodNetwork = defineComponent({
+  name: "pod network with a known range",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, subprocesses },
+  async start({ config, identity, subprocesses }): Promise<Started<PodNetwork | undefined>> {
+    const podCidr = identity.podCidr ?? (isFirstNode(identity.cluster) ? firstNodeCidr(config.podCidr) : undefined);
+    if (podCidr === undefined) return finished;
+    return started(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
+  },
+});
+
+export const serverPodNetwork = defineComponent({
+  name: "pod network",
+  runsIn: "agent",
+  needs: { early: earlyPodNetwork, identity: nodeIdentity, subprocesses, client: nodeClient },
+  provides: podNetwork,
+  async start({ world, config, early, identity, subprocesses, client }) {
+    if (early !== undefined) return started(early);
+    const podCidr = await findPodCidr(world, config, client);
+    return started(await preparePodNetwork(podCidr, { config, identity, subprocesses }));
+  },
+});
+
+/** In a cluster from a backup, the founder is not the first node. */
+export const isFirstNode = ({ isFounder, isRestored }: NodeFileCluster): boolean => isFounder && isRestored !== true;

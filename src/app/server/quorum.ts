@@ -1,0 +1,50 @@
+/** Waits until this replica has everything that the cluster had committed when the server started. */
+import { catchUpWithAuthorities } from "#cluster/certificates/index.ts";
+import { cidrsOf, type Logger, sleep } from "#lib/base/index.ts";
+import { releasePorts } from "#node/proxy/io.ts";
+import { type Storage, StorageError } from "#store/mvcc/index.ts";
+import { nodeIdentity } from "../common/node.ts";
+import { defineComponent, finished } from "../components/component.ts";
+import { clusterPorts } from "../config/cluster-ports.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { certificates, firstAddresses, renewingServer } from "./certificates.ts";
+import { store } from "./store.ts";
+
+const pollMs = 100;
+/** After this time, the server suspects Service rules and old authorities of keeping it from the others. */
+const suspicionMs = 5_000;
+
+export const quorum = defineComponent({
+  name: "quorum",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, certificates, store, addresses: firstAddresses },
+  async start({ world, config, print, identity, certificates, store: { storage }, addresses }) {
+    for (let waitedMs = 0; !(await isReadable(storage)); waitedMs += pollMs) {
+      if (waitedMs === 0) print("waiting", "for the other servers");
+      if (waitedMs === suspicionMs) releaseClusterPorts(config, world.log);
+      if (waitedMs % suspicionMs === 0 && waitedMs > 0) {
+        await catchUpWithAuthorities(renewingServer(storage, certificates, { world, config, identity, addresses }));
+      }
+      await sleep(world.clock, pollMs);
+    }
+    return finished;
+  },
+});
+
+/** The read is linearizable, so it fails without a leader. Rejects if the store is closed. */
+async function isReadable(storage: Storage): Promise<boolean> {
+  try {
+    await storage.range({ key: "/kubun/", countOnly: true });
+    return true;
+  } catch (error) {
+    if (error instanceof StorageError && error.type !== "Closed") return false;
+    throw error;
+  }
+}
+
+function releaseClusterPorts(config: NodeConfig, log: Logger): void {
+  if (config.disabled.has("proxy")) return;
+  const ports = clusterPorts(config);
+  const count = cidrsOf(config.serviceCidr).reduce((sum, serviceCidr) => sum + releasePorts({ ports, serviceCidr }), 0);
+  if (count > 0) log.warn(`removed ${count} Service rules that redirected the traffic between servers`);
+}

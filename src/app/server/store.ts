@@ -1,0 +1,143 @@
+/**
+ * The store of a server: its own Raft member, or an external etcd cluster. Both have a way to elect the server that
+ * runs the components of the leader.
+ */
+import { errorMessage, type World } from "#lib/base/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
+import { type Election, type LeaderCallbacks, LeaseElection, TermElection } from "#store/cluster/index.ts";
+import { createEtcdStorage } from "#store/etcd/index.ts";
+import { createFileDisk, type Member, openMember, startConsensusThread } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import { nodeIdentity } from "../common/node.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { exitCodes } from "../components/exit-codes.ts";
+import { bindAddress } from "../config/addresses.ts";
+import { ConfigError } from "../config/config-error.ts";
+import type { DatastoreConfig, NodeConfig } from "../config/node-config.ts";
+import type { NodeFileCluster } from "../config/node-file.ts";
+import type { DataPaths } from "../config/paths.ts";
+import { certificates } from "./certificates.ts";
+
+export interface NodeStore {
+  readonly storage: Storage;
+  /** It is absent with an external etcd. */
+  readonly member?: Member;
+  /**
+   * The removal of this member from the cluster ends the process, unless this was called before. The returned function
+   * says whether it has happened.
+   */
+  expectRemoval(): () => boolean;
+  elect(callbacks: LeaderCallbacks): Election;
+  /** Connections to other members that are opened from now on use these certificates. */
+  reload(pki: ClusterPki): void;
+  close(): Promise<void>;
+}
+
+export const store = defineComponent({
+  name: "store",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, certificates },
+  async start({ world, config, paths, print, identity, certificates }) {
+    const { pki } = certificates;
+    const opened = config.datastore
+      ? await openEtcd(world, config.nodeName, config.datastore)
+      : await openEmbedded({ world, config, paths, cluster: identity.cluster, pki });
+    if (config.datastore) print("store", describeEtcd(config.datastore));
+    certificates.follow(["peer", "peerCa"], () => opened.reload(pki));
+    return started(opened, () => opened.close());
+  },
+  health: ({ member }) =>
+    member?.status().isOutOfSpace
+      ? "its disk is full, so writes are refused; make room in the data directory"
+      : undefined,
+});
+
+interface EmbeddedStoreOptions {
+  readonly world: World;
+  readonly config: NodeConfig;
+  readonly paths: DataPaths;
+  readonly cluster: NodeFileCluster;
+  readonly pki: ClusterPki;
+}
+
+/** This space is enough to remove thousands of pods while the disk is full. */
+const diskReserveBytes = 8 * 1024 * 1024;
+
+async function openEmbedded({ world, config, paths, cluster, pki }: EmbeddedStoreOptions): Promise<NodeStore> {
+  const { clusterId, memberId, isFounder } = cluster;
+  let removal: "unexpected" | "expected" | "done" = "unexpected";
+  const election = new TermElection(world);
+  const consensus = await startConsensusThread({
+    directory: paths.member,
+    reserveBytes: diskReserveBytes,
+    logLevel: config.logLevel,
+    peers: {
+      clusterId,
+      memberId,
+      listen: { hostname: bindAddress(config), port: config.peerPort },
+      tls: peerTls(pki),
+    },
+  });
+  const member = await openMember({
+    world,
+    consensus,
+    disk: createFileDisk(),
+    directory: paths.member,
+    origin: { clusterId, memberId, ...(isFounder ? { isFounder } : {}) },
+    onLeadership: (term) => election.setTerm(term),
+    onRemoved: () => {
+      if (removal !== "unexpected") return void (removal = "done");
+      world.log.error('this server was removed from the cluster; run "agent reset", then let it join anew');
+      process.exit(exitCodes.removed);
+    },
+    onFatal: (error) => {
+      // It is unknown which entries are durable, so no request may be answered any more.
+      world.log.error("the log cannot be written; ending the process", { error });
+      process.exit(exitCodes.failed);
+    },
+  });
+  const found = member.status();
+  if (found.clusterId !== clusterId || found.memberId !== memberId) {
+    await member.close();
+    throw new ConfigError(
+      `${paths.root} holds the log of another node than ${paths.node} says; restore one of them, or run "agent reset"`,
+    );
+  }
+  return {
+    storage: member.storage,
+    member,
+    expectRemoval() {
+      removal = "expected";
+      return () => removal === "done";
+    },
+    elect(callbacks) {
+      election.start(member.storage, config.nodeName, callbacks);
+      return election;
+    },
+    reload: (next) => consensus.reload(peerTls(next)),
+    close: () => member.close(),
+  };
+}
+
+function peerTls({ peer, peerCa }: ClusterPki) {
+  if (peer === undefined) throw new TypeError("a server with a Raft member needs a certificate for its peers");
+  return { ca: peerCa.trusted, cert: peer.certificate, key: peer.key };
+}
+
+const describeEtcd = ({ endpoints }: DatastoreConfig): string => `etcd at ${endpoints.join(", ")}`;
+
+async function openEtcd(world: World, nodeName: string, datastore: DatastoreConfig): Promise<NodeStore> {
+  const { endpoints, tls } = datastore;
+  const storage = await createEtcdStorage({ world, endpoints, ...(tls ? { tls } : {}) }).catch((error: unknown) => {
+    const why = errorMessage(error);
+    const advice = "check --datastore-endpoint and its certificates";
+    throw new ConfigError(`the ${describeEtcd(datastore)} does not answer (${why}); ${advice}`, { cause: error });
+  });
+  return {
+    storage,
+    expectRemoval: () => () => false,
+    elect: (callbacks) => new LeaseElection({ world, storage, name: nodeName, callbacks }),
+    reload: () => undefined,
+    close: () => storage.close(),
+  };
+}

@@ -1,0 +1,35 @@
+/**
+ * How the processes of a node reach the API. On a server they use a socket in the data directory, without TLS; on a
+ * worker the node's own API port, with a client certificate.
+ */
+import { type Client, createClient } from "#api/client/index.ts";
+import { createHttpsTransport, createSocketTransport } from "#api/client/io.ts";
+import { userAgentOf } from "../config/version.ts";
+
+export type ApiAccess =
+  | { readonly type: "socket"; readonly path: string; readonly token: string }
+  | {
+      readonly type: "https";
+      readonly server: string;
+      readonly serverName: string;
+      /** PEM. */
+      readonly ca: string;
+      readonly cert: string;
+      readonly key: string;
+    };
+
+/** Each component of a node has an identity of its own. */
+export interface NodeCredentials {
+  readonly kubelet: ApiAccess;
+  readonly proxy: ApiAccess;
+  readonly dns: ApiAccess;
+}
+
+/** `program` is the name in the User-Agent. */
+export function connectToApi(access: ApiAccess, program: string): Client {
+  const userAgent = userAgentOf(program);
+  if (access.type === "socket") {
+    return createClient({ transport: createSocketTransport(access), baseUrl: "http://kubernetes", userAgent });
+  }
+  return createClient({ transport: createHttpsTransport(access), baseUrl: access.server, userAgent });
+}

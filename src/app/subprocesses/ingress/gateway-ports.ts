@@ -1,0 +1,57 @@
+/** The ports of Gateways: opened and closed as the routes say. */
+import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
+import type { HttpServer } from "#lib/http/io.ts";
+import type { GatewayPort } from "#node/ingress/index.ts";
+
+/** While another program has a port. */
+const retryMs = 10_000;
+
+export class OpenPorts {
+  readonly #world: Pick<World, "clock" | "log">;
+  readonly #open: (port: number, wanted: GatewayPort) => HttpServer;
+  readonly #close: (server: HttpServer) => Promise<void>;
+  readonly #servers = new Map<number, { readonly wanted: GatewayPort; readonly server: HttpServer }>();
+  #cancelRetry: Cancel | undefined;
+  #problem: string | undefined;
+
+  constructor(
+    world: Pick<World, "clock" | "log">,
+    { open, close }: { open(port: number, wanted: GatewayPort): HttpServer; close(server: HttpServer): Promise<void> },
+  ) {
+    this.#world = world;
+    this.#open = open;
+    this.#close = close;
+  }
+
+  /** It names a port that could not be opened. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  follow(wanted: ReadonlyMap<number, GatewayPort>): void {
+    this.#cancelRetry?.();
+    for (const [port, { wanted: before, server }] of this.#servers) {
+      const next = wanted.get(port);
+      if (next?.isSecure === before.isSecure && next.port === before.port) continue;
+      this.#servers.delete(port);
+      void this.#close(server);
+    }
+    this.#problem = undefined;
+    for (const [port, each] of wanted) {
+      if (this.#servers.has(port)) continue;
+      try {
+        this.#servers.set(port, { wanted: each, server: this.#open(port, each) });
+      } catch (error) {
+        this.#world.log.warn("a port of a Gateway cannot be opened; trying again", { port, error });
+        this.#problem = `port ${port} of a Gateway cannot be opened (${errorMessage(error)}); free it, or change the listener`;
+      }
+    }
+    this.#cancelRetry =
+      this.#problem === undefined ? undefined : this.#world.clock.after(retryMs, () => this.follow(wanted));
+  }
+
+  async close(): Promise<void> {
+    this.#cancelRetry?.();
+    await Promise.all([...this.#servers.values()].map(({ server }) => this.#close(server)));
+  }
+}

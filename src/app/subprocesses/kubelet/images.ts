@@ -1,0 +1,38 @@
+/** The images of the embedded runtime, which the node shares with the other nodes. `agent image` manages them. */
+import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
+import { connectToPeer } from "#node/images/io.ts";
+import { defineComponent, finished, type Started, started } from "../../components/component.ts";
+import { connectToApi } from "../api-access.ts";
+import type { NodeTls } from "../protocol.ts";
+import { allNodes } from "./network.ts";
+import { containerRuntime } from "./runtime.ts";
+import { kubeletSetup } from "./setup.ts";
+
+export interface NodeImages {
+  readonly shared: ClusterImages;
+  readonly commands: ImageCommands;
+  useCertificates(tls: NodeTls): void;
+}
+
+/** The value is undefined for runtimes that keep their images themselves. */
+export const sharedImages = defineComponent({
+  name: "images",
+  runsIn: "kubelet",
+  needs: { setup: kubeletSetup, runtime: containerRuntime, nodes: allNodes },
+  start({ world, config, setup, runtime: { images }, nodes }): Started<NodeImages | undefined> {
+    if (images === undefined || nodes === undefined) return finished;
+    let { tls } = setup;
+    const shared = new ClusterImages({
+      world,
+      images,
+      nodeName: config.nodeName,
+      nodeRole: setup.role,
+      client: connectToApi(setup.api.kubelet, "kubelet"),
+      nodes: () => nodes.synced.then(() => [...nodes.list()]),
+      connect: (peer) =>
+        connectToPeer(world.clock, peer, { ca: tls.apiServerCa, cert: tls.client.certificate, key: tls.client.key }),
+    });
+    const useCertificates = (next: NodeTls): void => void (tls = next);
+    return started({ shared, commands: imageCommands(images, shared), useCertificates }, () => shared.stop());
+  },
+});

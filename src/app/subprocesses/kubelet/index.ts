@@ -1,0 +1,37 @@
+/** The subprocess of the kubelet. It also has the container runtime, the pod network and the NetworkPolicies. */
+import type { ComponentList } from "../../components/component.ts";
+import type { ComponentRunner } from "../../components/runner.ts";
+import type { KubeletMethods } from "../protocol.ts";
+import { sharedImages } from "./images.ts";
+import { kubelet } from "./kubelet.ts";
+import { allNodes, networkPolicies, peerRoutes } from "./network.ts";
+import { containerRuntime } from "./runtime.ts";
+import { kubeletSetup, ownPodCidr } from "./setup.ts";
+
+/** This list runs first, and needs no API server. */
+export const runtimeComponents: ComponentList = [containerRuntime];
+
+export const kubeletComponents: ComponentList = [allNodes, peerRoutes, networkPolicies, sharedImages, kubelet];
+
+export function kubeletMethods(runner: ComponentRunner): KubeletMethods {
+  let prepared: Promise<void> | undefined;
+  return {
+    async prepare(podCidr) {
+      runner.provide(ownPodCidr, podCidr);
+      await (prepared ??= runner.start(runtimeComponents));
+      return runner.get(containerRuntime).network?.gateways;
+    },
+    async start(setup) {
+      runner.provide(kubeletSetup, setup);
+      await runner.start(kubeletComponents);
+    },
+    useCertificates(tls) {
+      runner.get(kubelet).reload(tls);
+      runner.get(sharedImages)?.useCertificates(tls);
+    },
+    async callImages(method, parameters) {
+      const { commands } = runner.get(sharedImages)!;
+      return (commands[method] as (...of: readonly unknown[]) => Promise<unknown>)(...parameters);
+    },
+  };
+}

@@ -1,0 +1,82 @@
+/** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
+import { createKubelet, type KubeletOptions } from "#node/kubelet/index.ts";
+import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
+import { defineComponent, started, whileRunning } from "../../components/component.ts";
+import { agentCommand } from "../../config/agent-command.ts";
+import { kubernetesVersion } from "../../config/version.ts";
+import { connectToApi } from "../api-access.ts";
+import { readIngressMetrics } from "../ingress-metrics.ts";
+import { sharedImages } from "./images.ts";
+import { allNodes, networkPolicies } from "./network.ts";
+import { containerRuntime } from "./runtime.ts";
+import { kubeletSetup } from "./setup.ts";
+
+/**
+ * A node that is silent for longer is not ready. If its machine is dead, its pods are replaced within 10 s, because they
+ * tolerate that for 5 s by default. The kubelet renews its Lease every second.
+ */
+const leaseDurationSeconds = 4;
+
+export const kubelet = defineComponent({
+  name: "kubelet",
+  runsIn: "kubelet",
+  needs: {
+    setup: kubeletSetup,
+    runtime: containerRuntime,
+    nodes: allNodes,
+    images: sharedImages,
+    policies: whileRunning(networkPolicies),
+  },
+  async start({ world, config, paths, print, setup, runtime, nodes, images, policies }) {
+    const { role, addresses, api, tls } = setup;
+    const periods = config.kubelet.shutdownPeriods;
+    const admitToNetwork: KubeletOptions["admitToNetwork"] = async (pod, podAddresses) => {
+      const current = policies.current();
+      return current === undefined ? "NetworkPolicies start again" : current.admit(pod, podAddresses);
+    };
+    const instance = createKubelet({
+      world,
+      client: connectToApi(api.kubelet, "kubelet"),
+      runtime: runtime.runtime,
+      host: createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() }),
+      nodeName: config.nodeName,
+      directory: paths.kubelet,
+      driverDirectory: config.driverDir,
+      logDirectory: config.podLogs,
+      addresses: [
+        ...addresses.internal.map((address) => ({ type: "InternalIP" as const, address })),
+        { type: "Hostname", address: config.nodeName },
+      ],
+      maxPods: config.maxPods,
+      seccompDefault: config.seccompDefault,
+      ...config.kubelet,
+      shutdown: periods.length > 0 ? { periods, source: createLogind(world.log) } : undefined,
+      labels: { ...(role === "server" ? { "node-role.kubernetes.io/control-plane": "" } : {}), ...config.labels },
+      taints: config.taints,
+      clusterDns: config.disabled.has("dns") ? [] : [config.dnsAddress],
+      clusterDomain: config.clusterDomain,
+      version: kubernetesVersion,
+      port: config.kubeletPort,
+      leaseDurationSeconds,
+      moreMetrics: () => readIngressMetrics(paths.ingressSocket),
+      sharedImages: images?.shared,
+      check: async (query) =>
+        (await import("../../checks/index.ts")).checkRunningNode(config, nodes?.list() ?? [], query),
+      admitToNetwork: runtime.network && admitToNetwork,
+    });
+    await using stack = new AsyncDisposableStack();
+    const server = await serveKubelet({
+      world,
+      api: instance.api,
+      address: addresses.advertise,
+      port: config.kubeletPort,
+      ...tls,
+    });
+    stack.defer(() => server.close());
+    stack.defer(servePodsApi(config.driverDir, instance.podsApi, world.log));
+    await instance.start();
+    stack.defer(() => instance.stop());
+    print("runtime", runtime.runtime.name);
+    return started(server, stack.move());
+  },
+});

@@ -1,0 +1,59 @@
+/** The components that connect this node's pods to those of other nodes. The simulated runtime needs none of them. */
+import { createEventRecorder, createInformerSet, type Informer, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { NetworkPolicies } from "#node/policy/index.ts";
+import { NftPolicyTable } from "#node/policy/io.ts";
+import { defineComponent, finished, type Started, started, stoppedBy } from "../../components/component.ts";
+import { clusterFamilies } from "../../config/addresses.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import { connectToApi } from "../api-access.ts";
+import { PeerRoutes } from "./peer-routes.ts";
+import { containerRuntime } from "./runtime.ts";
+import { kubeletSetup } from "./setup.ts";
+
+const hasPodNetwork = ({ runtime }: NodeConfig): boolean => runtime !== "simulated";
+
+/** The value is undefined without a pod network. */
+export const allNodes = defineComponent({
+  name: "informer of Nodes",
+  runsIn: "kubelet",
+  needs: { setup: kubeletSetup },
+  start({ world, config, setup }): Started<Informer<Node> | undefined> {
+    if (!hasPodNetwork(config)) return finished;
+    const informers = createInformerSet({ client: connectToApi(setup.api.proxy, "kube-proxy"), world });
+    return started(informers.informer(resourceReferences.nodes), () => informers.stop());
+  },
+});
+
+export const peerRoutes = defineComponent({
+  name: "routes to other nodes",
+  runsIn: "kubelet",
+  isEnabled: hasPodNetwork,
+  needs: { runtime: containerRuntime, nodes: allNodes },
+  start({ world, config, runtime, nodes }) {
+    const routes = new PeerRoutes({ world, nodes: nodes!, nodeName: config.nodeName, network: runtime.network! });
+    return stoppedBy(() => routes.stop());
+  },
+});
+
+/** It runs in the process that starts the pods, so no pod starts while the rules have no owner. */
+export const networkPolicies = defineComponent({
+  name: "network policies",
+  runsIn: "kubelet",
+  isEnabled: hasPodNetwork,
+  needs: { setup: kubeletSetup, nodes: allNodes },
+  onError: "restart",
+  start({ world, config, setup, nodes }) {
+    const { nodeName } = config;
+    const client = connectToApi(setup.api.proxy, "network-policies");
+    const events = createEventRecorder({ world, client, component: "network-policies", host: nodeName });
+    const dnsAddress = config.disabled.has("dns") ? undefined : config.dnsAddress;
+    const tables = clusterFamilies(config).map((family) => new NftPolicyTable({ family, dnsAddress }));
+    const policies = new NetworkPolicies({ world, client, nodeName, nodes: nodes!, tables, events });
+    policies.start();
+    return started(policies, () => {
+      policies.stop();
+      events.stop();
+    });
+  },
+});

@@ -1,0 +1,84 @@
+/** The container runtime of a node and, where the runtime needs one, the pod network. */
+import type { World } from "#lib/base/index.ts";
+import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
+import type { Runtime } from "#node/runtime/index.ts";
+import type { EmbeddedImages } from "#node/runtime/io.ts";
+import { defineComponent, started } from "../../components/component.ts";
+import { agentCommand } from "../../config/agent-command.ts";
+import { clusterPorts } from "../../config/cluster-ports.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import { containerdSocket, type DataPaths } from "../../config/paths.ts";
+import { readRegistries } from "../../config/registries-file.ts";
+import { ownPodCidr } from "./setup.ts";
+
+export interface NodeRuntime {
+  readonly runtime: Runtime;
+  /** It has started. The simulated runtime has none. */
+  readonly network?: NodePodNetwork;
+  /** Only the embedded runtime has it. */
+  readonly images?: EmbeddedImages;
+}
+
+export interface NodeRuntimeOptions {
+  readonly world: World;
+  readonly config: NodeConfig;
+  readonly paths: DataPaths;
+  /** The pods of this node get their addresses from it. */
+  readonly podCidr: string;
+}
+
+/** Its start prepares the machine, and fails with what the machine lacks. */
+export const containerRuntime = defineComponent({
+  name: "container runtime",
+  runsIn: "kubelet",
+  needs: { podCidr: ownPodCidr },
+  async start({ world, config, paths, podCidr }) {
+    const created = await createNodeRuntime({ world, config, paths, podCidr });
+    return started(created, () => created.runtime.close());
+  },
+});
+
+async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRuntime> {
+  const { world, config, paths } = options;
+  if (config.runtime === "simulated") {
+    const { createSimulatedRuntime } = await import("#node/runtime/index.ts");
+    return { runtime: createSimulatedRuntime({ world }) };
+  }
+  const network = createNetwork(options);
+  const common = { world, directory: paths.runtime, network };
+  if (config.runtime === "docker") {
+    const { createDockerRuntime } = await import("#node/runtime/io.ts");
+    return startBoth({ runtime: createDockerRuntime(common), network });
+  }
+  if (config.runtime === "cri") {
+    const { createCriRuntime } = await import("#node/runtime/io.ts");
+    const socketPath = config.criSocket ?? containerdSocket;
+    const runtime = createCriRuntime({ ...common, socketPath, agentCommand: agentCommand(), ...config.containerLogs });
+    return startBoth({ runtime, network });
+  }
+  const { createEmbeddedRuntime } = await import("#node/runtime/io.ts");
+  const runtime = createEmbeddedRuntime({
+    ...common,
+    agentCommand: agentCommand(),
+    ...config.containerLogs,
+    registries: () => readRegistries(config),
+  });
+  return startBoth({ runtime, network, images: runtime.images });
+}
+
+/** The runtime starts first, because it checks the machine. */
+async function startBoth(created: NodeRuntime): Promise<NodeRuntime> {
+  await created.runtime.start();
+  await created.network?.start();
+  return created;
+}
+
+export function createNetwork({ world, config, paths, podCidr }: NodeRuntimeOptions): NodePodNetwork {
+  return createPodNetwork({
+    world,
+    directory: paths.network,
+    podCidr,
+    clusterCidr: config.podCidr,
+    reserved: { ports: clusterPorts(config), serviceCidr: config.serviceCidr },
+  });
+}

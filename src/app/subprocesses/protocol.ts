@@ -1,0 +1,64 @@
+/**
+ * What the agent and its subprocesses say to each other. A subprocess sends `loaded`, and the agent answers with the
+ * node's configuration. All later messages are calls of the agent. Arguments and results are structured clones.
+ */
+import type { KeyPair } from "#lib/pki/index.ts";
+import type { ImageCommands } from "#node/images/index.ts";
+import type { KubeletTls } from "#node/kubelet/io.ts";
+import type { Environment } from "../components/component.ts";
+import type { ComponentStatus } from "../components/runner.ts";
+import type { Addresses } from "../config/addresses.ts";
+import type { NodeCredentials } from "./api-access.ts";
+
+export const loadedMessage = "loaded";
+
+/** These are the methods of each subprocess, by the name in `agent part <name>`. */
+export interface SubprocessMethods {
+  readonly kubelet: KubeletMethods;
+  readonly services: { readonly start: (setup: ServicesSetup) => Promise<void> };
+  readonly ingress: { readonly start: (setup: IngressSetup) => Promise<void> };
+}
+
+export type SubprocessName = keyof SubprocessMethods;
+
+/** Every subprocess has these methods, too. */
+export interface CommonMethods {
+  readonly ping: () => void;
+  /** Returns the lines that the components have printed while they started. */
+  readonly lines: () => readonly Parameters<Environment["print"]>[];
+  readonly status: () => Promise<readonly ComponentStatus[]>;
+  /** Stops the components and ends the process, so the call gets no answer. */
+  readonly stop: () => Promise<void>;
+}
+
+export interface KubeletMethods {
+  /**
+   * Prepares the machine for pods with addresses from `podCidr`, and rejects with what the machine lacks. Resolves with
+   * the node's address in the pod network for each IP family, or with undefined for the simulated runtime. A further call
+   * has the same result.
+   */
+  readonly prepare: (podCidr: string) => Promise<readonly string[] | undefined>;
+  /** It follows `prepare`. */
+  readonly start: (setup: KubeletSetup) => Promise<void>;
+  readonly useCertificates: (tls: NodeTls) => void;
+  readonly callImages: (method: keyof ImageCommands, parameters: readonly unknown[]) => Promise<unknown>;
+}
+
+export interface KubeletSetup {
+  readonly role: "server" | "worker";
+  readonly addresses: Addresses;
+  /** A kubelet may read only its own Node. Routes and NetworkPolicies need all Nodes, so they act as `proxy`. */
+  readonly api: Pick<NodeCredentials, "kubelet" | "proxy">;
+  readonly tls: NodeTls;
+}
+
+/** These are the certificates of port 10250. */
+export interface NodeTls extends KubeletTls {
+  /** With this certificate the node asks other kubelets for images. */
+  readonly client: KeyPair;
+}
+
+export type ServicesSetup = Pick<NodeCredentials, "proxy" | "dns">;
+
+/** The proxy reads routes as `proxy`, and the Secrets that Ingresses name as `kubelet`. */
+export type IngressSetup = Pick<NodeCredentials, "kubelet" | "proxy">;

@@ -1,0 +1,74 @@
+/** The Service proxy, and the announcer of the addresses of load balancers. */
+import { serviceTraffic } from "#api/index.ts";
+import { createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { startAnnouncer } from "#node/announcer/index.ts";
+import { neighbourDeviceFor, openNeighbourDevice } from "#node/announcer/io.ts";
+import { ConnectionMeter, createProxy, TrafficReporter } from "#node/proxy/index.ts";
+import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
+import { defineComponent, defineSlot, stoppedBy } from "../../components/component.ts";
+import { clusterPorts } from "../../config/cluster-ports.ts";
+import { type ApiAccess, connectToApi } from "../api-access.ts";
+
+export const proxyAccess = defineSlot<ApiAccess>("the credentials of the Service proxy");
+
+export const serviceProxy = defineComponent({
+  name: "proxy",
+  runsIn: "services",
+  isEnabled: ({ disabled }) => !disabled.has("proxy"),
+  needs: { api: proxyAccess },
+  onError: "restart",
+  async start({ world, config, paths, print, api }) {
+    const { nodeName } = config;
+    const dataplanes = await createDataplanes({
+      world,
+      mode: config.proxyMode,
+      clusterCidr: config.podCidr,
+      serviceCidr: config.serviceCidr,
+    });
+    const mode = dataplanes[0]!.name;
+
+    await using stack = new AsyncDisposableStack();
+    const client = connectToApi(api, "kube-proxy");
+    const informers = createInformerSet({ client, world });
+    stack.defer(() => informers.stop());
+    const services = informers.informer(resourceReferences.services);
+    const nodes = informers.informer(resourceReferences.nodes);
+    const reporter = new TrafficReporter({ world, client, name: `${nodeName}/proxy` });
+    stack.defer(() => reporter.stop());
+    const meters = new Map(
+      dataplanes.map(({ family }) => [family, new ConnectionMeter(world, new NftPacketCounters(family), reporter)]),
+    );
+    for (const meter of meters.values()) stack.defer(() => meter.stop());
+
+    const proxy = createProxy({
+      world,
+      services,
+      endpointSlices: informers.informer(resourceReferences.endpointSlices),
+      nodeName,
+      dataplanes,
+      // Without DNS of this node, the address may belong to a Service with another DNS server.
+      servedAddresses: config.disabled.has("dns") ? [] : [config.dnsAddress],
+      healthChecks: new HealthCheckPorts(world.log),
+      reserved: { nodes, ports: clusterPorts(config) },
+      measured: { traffic: informers.informer(serviceTraffic), meters },
+    });
+    proxy.start();
+    stack.defer(() => proxy.stop());
+    await proxy.synced;
+    if (mode !== "userspace") raiseConntrackSettings(paths.network, world.log);
+
+    // The rules come first, because a client that learns of an address must be served.
+    const announcer = startAnnouncer({
+      world,
+      services,
+      nodes,
+      client,
+      nodeName,
+      deviceFor: neighbourDeviceFor,
+      openDevice: openNeighbourDevice,
+    });
+    stack.defer(() => announcer.stop());
+    print("services", mode);
+    return stoppedBy(stack.move());
+  },
+});

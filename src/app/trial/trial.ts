@@ -1,0 +1,98 @@
+/**
+ * Runs another program as this node, while this process only watches. The installed program stays in place until the
+ * other one has proven itself, so a crash, a hang or a reboot all lead back to it.
+ */
+import { readState, replaceDurably, withProblem, writeState } from "#cluster/upgrade/io.ts";
+import { errorMessage, sleep, within, type World } from "#lib/base/index.ts";
+import { signals } from "#lib/linux/index.ts";
+import { kill } from "#lib/linux/io.ts";
+import { provenExitCode, trialVariable } from "./trial-protocol.ts";
+
+export interface TrialOptions {
+  readonly world: Pick<World, "clock" | "log">;
+  /** With the state that names the program; see state.ts. */
+  readonly folder: string;
+  /** The arguments of the program. */
+  readonly words: readonly string[];
+  /** Resolves when this process was told to stop. */
+  readonly stopped: Promise<unknown>;
+}
+
+/** `installed`: the caller must now execute `program`. `rejected`: it must start the node again. */
+export type TrialOutcome =
+  { readonly type: "installed"; readonly program: string } | { readonly type: "rejected" | "stopped" };
+
+const stopMsMax = 10_000;
+
+export async function runTrial(options: TrialOptions): Promise<TrialOutcome> {
+  const { world, folder } = options;
+  const state = readState(folder)!;
+  const { side, path, timeMs } = state.trial!;
+  try {
+    if ((await watch(options, path, timeMs)) === "stopped") return { type: "stopped" };
+    await replaceDurably(path, state.program);
+    return { type: "installed", program: state.program };
+  } catch (error) {
+    const problem = `the ${side} program ${errorMessage(error)}`;
+    world.log.error(`${problem}; the node starts again as it was`);
+    try {
+      writeState(folder, withProblem(state, side, problem));
+    } catch (cause) {
+      // The state has a general reason already.
+      world.log.warn("the reason could not be recorded", { error: cause });
+    }
+    return { type: "rejected" };
+  }
+}
+
+/** Rejects with the end of a sentence that says what the program has done. */
+async function watch({ world, words, stopped }: TrialOptions, path: string, timeMs: number) {
+  const child = Bun.spawn([path, ...words], {
+    stdio: ["ignore", "inherit", "pipe"],
+    // systemd listens to this process only.
+    env: { ...process.env, NOTIFY_SOCKET: undefined, [trialVariable]: String(process.pid) },
+    // With a process group of its own, it gets Ctrl-C only once, and can be ended together with its parts.
+    detached: true,
+  });
+  const errors = new LastError(child.stderr);
+  const result = Promise.race([child.exited, stopped.then(() => "stopped" as const)]);
+  const end = await within(world.clock, timeMs, { result, late: "late" as const });
+  if (typeof end !== "number") {
+    child.kill("SIGTERM");
+    await within(world.clock, end === "late" ? stopMsMax / 5 : stopMsMax, { result: child.exited, late: undefined });
+  }
+  await endGroup(world, child.pid);
+  await within(world.clock, 1_000, { result: errors.ended, late: undefined });
+  if (end === "stopped" || end === provenExitCode) return end;
+  if (end === "late") throw new Error(`was not confirmed as healthy within ${timeMs / 1000} s`);
+  throw new Error(`ended (${child.signalCode ?? `exit code ${end}`})${errors.line === "" ? "" : `: ${errors.line}`}`);
+}
+
+/** The processes of the parts hold ports that the next start needs. Shim and containers are in other groups. */
+async function endGroup({ clock }: TrialOptions["world"], leader: number): Promise<void> {
+  for (let polls = 0; polls < 100 && kill(-leader, signals.SIGKILL); polls++) await sleep(clock, 20);
+}
+
+/** Passes a stream on to standard error, and remembers its last line about an error. */
+class LastError {
+  line = "";
+  readonly ended: Promise<void>;
+
+  constructor(stream: ReadableStream<Uint8Array>) {
+    this.ended = this.#follow(stream);
+  }
+
+  async #follow(stream: ReadableStream<Uint8Array>): Promise<void> {
+    const decoder = new TextDecoder();
+    for await (const chunk of stream) {
+      process.stderr.write(chunk);
+      const found = [...decoder.decode(chunk).matchAll(/(?:error:|Error:|ERROR|panic\S*) +(.+)/g)].at(-1)?.[1];
+      if (found !== undefined) this.line = found.slice(0, 300);
+    }
+  }
+}
+
+/** A restart needs no token, and other users can read the arguments of a process. */
+export function withoutToken(words: readonly string[]): readonly string[] {
+  return words.filter((word, at) => word !== "--token" && words[at - 1] !== "--token" && !word.startsWith("--token="));
+}

@@ -1,0 +1,74 @@
+/** The components of a worker reach the API at the node's own API port, each with a client certificate. */
+import { join } from "node:path";
+import { readWorkerPair } from "#cluster/certificates/index.ts";
+import type { PkiFolder } from "#lib/pki/index.ts";
+import { nodeAccess, type NodeAccess, nodeClient, nodeIdentity } from "../common/node.ts";
+import { defineComponent, finished, started, type Started } from "../components/component.ts";
+import { localServer } from "../config/addresses.ts";
+import { formatKubeconfig, writeKubeconfig } from "../config/kubeconfig.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { type ApiAccess, connectToApi, type NodeCredentials } from "../subprocesses/api-access.ts";
+import { certificates } from "./certificates.ts";
+
+export const clientOfWorker = defineComponent({
+  name: "client of the node",
+  runsIn: "agent",
+  needs: { certificates },
+  provides: nodeClient,
+  start: ({ config, certificates }) =>
+    started(connectToApi(accessAs("kubelet", config, certificates.folder), "kubelet")),
+});
+
+export const workerAccess = defineComponent({
+  name: "credentials of the subprocesses",
+  runsIn: "agent",
+  needs: { certificates },
+  provides: nodeAccess,
+  start({ config, certificates: { folder } }): Started<NodeAccess> {
+    const ca = folder.read("ca.crt");
+    const client = readWorkerPair(folder, "kubelet");
+    const credentials = {
+      kubelet: accessAs("kubelet", config, folder),
+      proxy: accessAs("proxy", config, folder),
+      dns: accessAs("dns", config, folder),
+    };
+    const kubeletTls = {
+      ...readWorkerPair(folder, "kubelet-server"),
+      client,
+      apiServerCa: folder.read("kubelet-client-ca.crt"),
+      clientCa: ca,
+    };
+    return started({
+      credentials,
+      proxyClient: () => connectToApi(credentials.proxy, "agent"),
+      kubeletTls: () => kubeletTls,
+      // A worker starts again when its certificates change.
+      followKubeletTls: () => () => undefined,
+      clientTls: () => ({ ca, cert: client.certificate, key: client.key }),
+    });
+  },
+});
+
+/** It writes `node.json` and `kubelet.kubeconfig`. */
+export const nodeFiles = defineComponent({
+  name: "files of the node",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, certificates },
+  start({ config, paths, identity, certificates: { folder } }) {
+    identity.save();
+    const kubeconfig = formatKubeconfig({
+      server: localServer(config),
+      ca: folder.read("ca.crt"),
+      client: readWorkerPair(folder, "kubelet"),
+      user: `system:node:${config.nodeName}`,
+      context: "kubun",
+    });
+    writeKubeconfig(join(paths.root, "kubelet.kubeconfig"), kubeconfig);
+    return finished;
+  },
+});
+
+function accessAs(name: keyof NodeCredentials, config: NodeConfig, folder: PkiFolder): ApiAccess {
+  const { certificate: cert, key } = readWorkerPair(folder, name);
+  return { type: "https", server: localServer(config), serverName: "kubernetes", ca: folder.read("ca.crt"), cert, key };
+}

@@ -1,0 +1,41 @@
+import { renewWorkerCertificates } from "#cluster/certificates/index.ts";
+import { leaveCluster } from "#cluster/membership/index.ts";
+import { serveAdminSocket } from "../admin-socket/socket.ts";
+import { commonAdministration } from "../common/admin-socket.ts";
+import { kubeletProcess } from "../common/kubelet.ts";
+import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
+import { subprocesses } from "../common/subprocesses.ts";
+import { defineComponent, stoppedBy, whileRunning } from "../components/component.ts";
+import { ownRunner } from "../components/runner.ts";
+import { certificates } from "./certificates.ts";
+
+export const adminSocket = defineComponent({
+  name: "admin socket",
+  runsIn: "agent",
+  needs: {
+    runner: ownRunner,
+    subprocesses,
+    kubelet: whileRunning(kubeletProcess),
+    identity: nodeIdentity,
+    client: nodeClient,
+    certificates,
+    endNode,
+  },
+  start({ world, config, paths, runner, subprocesses, kubelet, identity, client, certificates, endNode }) {
+    const socket = serveAdminSocket(paths.root, {
+      ...commonAdministration({ config, runner, subprocesses, kubelet }),
+      async rotateCertificates() {
+        const outcome = await renewWorkerCertificates(certificates, { isForced: true });
+        if (typeof outcome === "object") throw new Error(outcome.problem);
+        endNode("renewed");
+      },
+      async leave(request) {
+        const answer = await leaveCluster({ world, client, stopKubelet: kubelet.stop }, request);
+        identity.changeCluster({ hasLeft: true });
+        endNode("left");
+        return answer;
+      },
+    });
+    return stoppedBy(() => socket.close());
+  },
+});

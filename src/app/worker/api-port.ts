@@ -1,0 +1,39 @@
+/** The API port of a worker, which `ApiForwarder` serves. */
+import { nodeIdentity, podNetwork } from "../common/node.ts";
+import { defineComponent, started } from "../components/component.ts";
+import { chooseAddresses, listenAddresses, localServer } from "../config/addresses.ts";
+import { ApiForwarder } from "./api-forwarder.ts";
+
+/** The pod network does not exist yet, so this listens on an address of the machine. */
+export const apiPort = defineComponent({
+  name: "API port",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity },
+  async start({ world, config, paths, print, identity }) {
+    const { servers } = identity.cluster;
+    print("node", `${config.nodeName}, a worker`);
+    print("data", paths.root);
+    const hostname = listenAddresses(config, chooseAddresses(config))[0]!;
+    const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers });
+    print("API server", `${localServer(config)}, forwarded to ${servers.length} servers`);
+    return started(forwarder, () => forwarder.close());
+  },
+});
+
+/** With a loopback address as `--bind`, pods reach the API at another address. */
+export const apiPortForPods = defineComponent({
+  name: "API port for pods",
+  runsIn: "agent",
+  needs: { identity: nodeIdentity, network: podNetwork },
+  async start({ world, config, identity, network }) {
+    const { servers } = identity.cluster;
+    await using stack = new AsyncDisposableStack();
+    const forwarders: ApiForwarder[] = [];
+    for (const hostname of listenAddresses(config, network.addresses).slice(1)) {
+      const forwarder = await ApiForwarder.open({ world, hostname, port: config.apiPort, servers });
+      stack.defer(() => forwarder.close());
+      forwarders.push(forwarder);
+    }
+    return started(forwarders, stack.move());
+  },
+});

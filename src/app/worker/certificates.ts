@@ -1,0 +1,37 @@
+/** The certificates of a worker. Its components read them once, so the node starts again after each renewal. */
+import {
+  certificateSource,
+  keepWorkerCertificates,
+  renewWorkerCertificates,
+  type WorkerCertificates,
+} from "#cluster/certificates/index.ts";
+import { openPkiFolder } from "#lib/pki/index.ts";
+import { endNode, nodeClient } from "../common/node.ts";
+import { defineComponent, started, stoppedBy } from "../components/component.ts";
+import { localServer } from "../config/addresses.ts";
+import { apiPort } from "./api-port.ts";
+
+/** It renews the certificates that have ended while the node was off. */
+export const certificates = defineComponent({
+  name: "certificates",
+  runsIn: "agent",
+  needs: { apiPort },
+  async start({ world, config, paths }) {
+    const worker: WorkerCertificates = {
+      world,
+      nodeName: config.nodeName,
+      folder: openPkiFolder(paths.pki),
+      source: certificateSource(localServer(config)),
+    };
+    await renewWorkerCertificates(worker);
+    return started(worker);
+  },
+});
+
+export const certificateRenewal = defineComponent({
+  name: "renewal of certificates",
+  runsIn: "agent",
+  needs: { certificates, client: nodeClient, endNode },
+  start: ({ certificates, client, endNode }) =>
+    stoppedBy(keepWorkerCertificates(certificates, { client, onRenewed: () => endNode("renewed") })),
+});

@@ -1,0 +1,140 @@
+/**
+ * `agent certs rotate --authority`: writes new authorities into the store, with their keys encrypted for each server. A
+ * leader task moves the replacement on, and every node follows.
+ */
+import { badRequest } from "#api/index.ts";
+import { signSuccession } from "#cluster/certificates/index.ts";
+import { authoritiesOf, createSuccessor, fingerprintOf, publicKeyOf, seal } from "#lib/pki/index.ts";
+import {
+  authorities,
+  authorityKey,
+  type AuthorityName,
+  type AuthorityRecord,
+  encodeRecord,
+  type NodeRecord,
+  readAuthorities,
+  readNodes,
+  type Replacement,
+} from "#store/cluster/index.ts";
+import type { Compare } from "#store/mvcc/index.ts";
+import { listCertificates } from "./certificate-handlers.ts";
+import { type ClusterCall, conflict, readJson } from "./cluster-call.ts";
+
+/**
+ * Programs outside of the nodes use these: kubeconfigs, clients of the etcd API, and tokens, which kubelets renew after a
+ * day at the latest.
+ */
+const isUsedOutside: Readonly<Record<AuthorityName, boolean>> = {
+  ca: true,
+  "etcd-ca": true,
+  "service-account": true,
+  "kubelet-client-ca": false,
+  "front-proxy-ca": false,
+  "peer-ca": false,
+};
+const overlapDefaultMs = 25 * 3_600_000;
+const overlapMsMax = 365 * 86_400_000;
+
+/** Body: the names of the authorities, and how long the former ones stay trusted. */
+export async function replaceAuthorities(call: ClusterCall): Promise<Response> {
+  const { storage, world } = call;
+  const body = await readJson(call);
+  const names = readNames(body);
+  const overlapMs = readOverlap(body);
+  const [all, nodes] = await Promise.all([readAuthorities(storage), readNodes(storage)]);
+  const former = new Map(all.map((record) => [record.name, record]));
+  const busy = names.filter((name) => former.get(name)?.replacement !== undefined);
+  if (busy.length > 0) {
+    throw conflict(`${busy.join(", ")} is being replaced already; "agent certs show --all" shows how far it is`);
+  }
+  const nowMs = world.clock.now();
+  const create = async (name: AuthorityName): Promise<AuthorityRecord> => {
+    const next = await createSuccessor(name, nowMs);
+    const certificate = next.certificate === "" ? publicKeyOf(next.key) : next.certificate;
+    const replacement: Replacement = {
+      step: "trust",
+      startedMs: nowMs,
+      stepMs: nowMs,
+      certificate,
+      without: [],
+      overlapMs: overlapMs ?? (isUsedOutside[name] ? overlapDefaultMs : 0),
+      keys: keysFor(nodes, next.key),
+    };
+    const successions = [...(former.get(name)?.successions ?? []), ...successionsTo(call, name, certificate)];
+    return { name, newest: fingerprintOf(certificate), replacement, successions };
+  };
+  await put(call, await Promise.all(names.map(create)), former);
+  world.log.info("authorities are being replaced", { names: names.join(", "), user: call.request.user.username });
+  return listCertificates(call);
+}
+
+/** Body: `without`, nodes that need not follow, and `overlapMs`. Changes the replacements that are under way. */
+export async function hurryReplacements(call: ClusterCall): Promise<Response> {
+  const body = await readJson(call);
+  const overlapMs = readOverlap(body);
+  const { without = [] } = body;
+  const nodes = new Set((await readNodes(call.storage)).map(({ name }) => name));
+  if (!Array.isArray(without)) throw badRequest("without must be a list of nodes");
+  const unknown = without.filter((name) => !nodes.has(name as string));
+  if (unknown.length > 0)
+    throw badRequest(`there is no node ${unknown.map((name) => JSON.stringify(name)).join(", ")} in the cluster`);
+  const all = await readAuthorities(call.storage);
+  const changed = all.flatMap((record): readonly AuthorityRecord[] => {
+    const { replacement } = record;
+    if (replacement === undefined) return [];
+    const others = new Set([...replacement.without, ...(without as string[])]);
+    return [
+      {
+        ...record,
+        replacement: { ...replacement, overlapMs: overlapMs ?? replacement.overlapMs, without: [...others] },
+      },
+    ];
+  });
+  if (changed.length === 0) throw badRequest("no authority is being replaced");
+  await put(call, changed, new Map(all.map((record) => [record.name, record])));
+  return listCertificates(call);
+}
+
+function readNames({ names }: Record<string, unknown>): readonly AuthorityName[] {
+  const isKnown = (name: unknown): name is AuthorityName => authorities.includes(name as AuthorityName);
+  if (Array.isArray(names) && names.length > 0 && names.every(isKnown)) return [...new Set(names)];
+  throw badRequest(`names must be a list of ${authorities.join(", ")}`);
+}
+
+function readOverlap({ overlapMs }: Record<string, unknown>): number | undefined {
+  if (overlapMs === undefined) return undefined;
+  if (typeof overlapMs === "number" && overlapMs >= 0 && overlapMs <= overlapMsMax) return overlapMs;
+  throw badRequest("the overlap must be a number of milliseconds (overlapMs), a year at most");
+}
+
+/** A server without a node key has not started yet. It will ask another server. */
+function keysFor(nodes: readonly NodeRecord[], key: string): Replacement["keys"] {
+  const servers = nodes.flatMap(({ name, role, nodeKey }) => (role === "server" && nodeKey ? [{ name, nodeKey }] : []));
+  return Object.fromEntries(servers.map(({ name, nodeKey }) => [name, seal(nodeKey, key)]));
+}
+
+function successionsTo({ pki }: ClusterCall, name: AuthorityName, certificate: string): AuthorityRecord["successions"] {
+  if (name === "service-account") return [];
+  const { published, certificate: signing, key } = authoritiesOf(pki)[name];
+  const present = published.certificate === signing ? [published] : [published, { certificate: signing, key }];
+  return present.map((pair) => signSuccession(pair, certificate));
+}
+
+async function put(
+  { storage }: ClusterCall,
+  records: readonly AuthorityRecord[],
+  former: ReadonlyMap<AuthorityName, AuthorityRecord>,
+): Promise<void> {
+  const unchanged = ({ name }: AuthorityRecord): Compare => {
+    const key = authorityKey(name);
+    const before = former.get(name);
+    if (before === undefined) return { key, target: "version", result: "=", value: 0 };
+    return { key, target: "value", result: "=", value: encodeRecord(before) };
+  };
+  const { succeeded } = await storage.txn({
+    compare: records.map(unchanged),
+    success: records.map((record) => ({ type: "put", key: authorityKey(record.name), value: encodeRecord(record) })),
+    failure: [],
+  });
+  if (!succeeded) throw conflict("the replacement has just moved on; try again");
+}

@@ -1,0 +1,73 @@
+/** What the handlers of the cluster API share. */
+import type { Client } from "#api/client/index.ts";
+import { ApiError, badRequest } from "#api/index.ts";
+import type { ExtensionRequest } from "#apiserver/index.ts";
+import type { BinaryStore } from "#cluster/upgrade/io.ts";
+import type { IpFamily, World } from "#lib/base/index.ts";
+import type { ClusterPki } from "#lib/pki/index.ts";
+import {
+  type JoinService,
+  type NodeRecord,
+  type Promotion,
+  readNode,
+  type Renewal,
+  type WorkerKeys,
+} from "#store/cluster/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+
+export interface ClusterContext {
+  readonly world: World;
+  readonly storage: Storage;
+  readonly member: Member | undefined;
+  readonly join: JoinService;
+  readonly families: readonly IpFamily[];
+  /** Its fields change when certificates are renewed. */
+  readonly pki: ClusterPki;
+  readonly serverFiles: () => Promotion["files"];
+  readonly workerFiles: (record: NodeRecord & { readonly keys: WorkerKeys }) => Promise<Renewal["files"]>;
+  /** It is undefined if this server takes no part in upgrades. */
+  readonly binaries: BinaryStore | undefined;
+  /** The client acts as an administrator. */
+  readonly client: Client;
+}
+
+export interface ClusterCall extends ClusterContext {
+  readonly request: ExtensionRequest;
+}
+
+export async function readJson({ request }: ClusterCall): Promise<Record<string, unknown>> {
+  const text = new TextDecoder().decode(await request.body());
+  try {
+    const value: unknown = JSON.parse(text === "" ? "{}" : text);
+    if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
+  } catch {
+    // Refused below.
+  }
+  throw badRequest("the body of the request must be a JSON object");
+}
+
+/** Name of the node that calls; undefined when the caller is no node. */
+export function callingNode({ request }: ClusterCall): string | undefined {
+  return /^system:node:(.+)$/.exec(request.user.username)?.[1];
+}
+
+export async function findNodeRecord({ storage }: ClusterCall, name: string): Promise<NodeRecord> {
+  const record = await readNode(storage, name);
+  if (record === undefined) throw notFound(`there is no node ${JSON.stringify(name)} in the cluster`);
+  return record;
+}
+
+/** Resolves with whether there was such a key. Others are deleted together with it. */
+export async function deleteKey({ storage }: ClusterCall, key: string, ...others: readonly string[]): Promise<boolean> {
+  const success = [key, ...others].map((each) => ({ type: "delete", key: each }) as const);
+  const { responses } = await storage.txn({ compare: [], success, failure: [] });
+  return responses[0]?.type === "delete" && responses[0].deleted > 0;
+}
+
+export const conflict = (message: string): ApiError => failure(409, "Conflict", message);
+export const notFound = (message: string): ApiError => failure(404, "NotFound", message);
+
+function failure(code: number, reason: string, message: string): ApiError {
+  return new ApiError({ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message, reason, code });
+}

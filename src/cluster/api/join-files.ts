@@ -1,0 +1,58 @@
+/**
+ * The files that a joining node receives. Private keys of a worker never leave it; a server issues its certificates
+ * itself.
+ */
+import { workerGroup } from "#apiserver/index.ts";
+import type { ServingNames } from "#cluster/certificates/index.ts";
+import { authorityFiles, type ClusterPki, signCertificate } from "#lib/pki/index.ts";
+import type { JoinAnswer, NodeRecord, WorkerKeys } from "#store/cluster/index.ts";
+
+const certificateDays = 365;
+
+/** Certificates for the keys in the record of a worker, by path below the data directory. */
+export async function workerFiles(
+  { name, keys }: Omit<NodeRecord, "keys"> & { readonly keys: WorkerKeys },
+  pki: ClusterPki,
+  { nowMs, names }: { readonly nowMs: number; readonly names: ServingNames },
+): Promise<JoinAnswer["files"]> {
+  const times = { nowMs, validDays: certificateDays };
+  const user = `system:node:${name}`;
+  const signClient = (key: string, commonName: string, ...groups: readonly string[]) =>
+    signCertificate(pki.ca, key, {
+      ...times,
+      commonName,
+      usages: ["client"],
+      organizations: [...groups, workerGroup(name)],
+    });
+  const [server, kubelet, proxy, dns] = await Promise.all([
+    signCertificate(pki.kubeletCa, keys["kubelet-server"], {
+      ...times,
+      commonName: user,
+      usages: ["server"],
+      ...names,
+    }),
+    signClient(keys.kubelet, user, "system:nodes"),
+    signClient(keys.proxy, "system:kube-proxy"),
+    signClient(keys.dns, "system:dns"),
+  ]);
+  return inPkiFolder({
+    "ca.crt": pki.ca.trusted,
+    "kubelet-client-ca.crt": pki.kubeletCa.trusted,
+    "kubelet-server.crt": server,
+    "kubelet.crt": kubelet,
+    "proxy.crt": proxy,
+    "dns.crt": dns,
+  });
+}
+
+/**
+ * The keys of all authorities, so that a server can issue every certificate of the cluster, and the keys that encrypt the
+ * store.
+ */
+export function serverFiles(pki: ClusterPki, encryptionKeys: string): JoinAnswer["files"] {
+  return { ...inPkiFolder(authorityFiles(pki)), "encryption.keys": encryptionKeys };
+}
+
+function inPkiFolder(files: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(files).map(([name, text]) => [`pki/${name}`, text]));
+}

@@ -1,0 +1,109 @@
+/** Joining: the certificate of the CA, the join request, and the files of a worker that becomes a server. */
+import { type ApiError, badRequest, tooManyRequests, unauthorized } from "#api/index.ts";
+import { workerGroup } from "#apiserver/index.ts";
+import { isNameOfApi } from "#cluster/certificates/index.ts";
+import { joinAnswerFormat, promotionFormat } from "#cluster/membership/index.ts";
+import { type Authority, authorityFiles, fingerprintOf, isPublicKey, keyProof, seal } from "#lib/pki/index.ts";
+import {
+  JoinRefusal,
+  type JoinRequest,
+  joinText,
+  type PublicAuthorities,
+  readAuthorities,
+  readNode,
+  type Renewal,
+  renewalText,
+  workerCertificates,
+} from "#store/cluster/index.ts";
+import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson } from "./cluster-call.ts";
+
+export async function sendAuthority({ pki, request, storage, families }: ClusterCall): Promise<Response> {
+  if (request.url.searchParams.get("format") !== "json") {
+    return new Response(pki.ca.trusted, { headers: { "content-type": "application/x-pem-file" } });
+  }
+  const known = ({ trusted, certificate }: Authority) => ({ trusted, signing: fingerprintOf(certificate) });
+  const records = await readAuthorities(storage, true);
+  return Response.json({
+    authorities: { ca: known(pki.ca), "kubelet-client-ca": known(pki.kubeletCa) },
+    successions: records.find(({ name }) => name === "ca")?.successions ?? [],
+    ipFamilies: families,
+  } satisfies PublicAuthorities);
+}
+
+export async function joinNode(call: ClusterCall): Promise<Response> {
+  const request = checkJoinRequest(await readJson(call));
+  if (!keyProof.isValid(request.keys.kubelet, joinText(request), request.proof)) {
+    throw badRequest("the request is not signed by the key of the kubelet; is the other node of the same version?");
+  }
+  const answer = await call.join.join(request).catch((error: unknown) => {
+    throw error instanceof JoinRefusal ? errorOf(error) : error;
+  });
+  return new Response(joinAnswerFormat.pack(answer), { status: 201 });
+}
+
+/** New certificates for the keys with which a worker has joined; all authorities for a server that was off. */
+export async function renewCertificates(call: ClusterCall): Promise<Response> {
+  const { name, proof } = await readJson(call);
+  if (typeof name !== "string" || typeof proof !== "string") throw badRequest("name and proof must be strings");
+  const record = await readNode(call.storage, name);
+  const { role, keys, nodeKey } = record ?? {};
+  const isProof = (key: string | undefined): boolean =>
+    key !== undefined && keyProof.isValid(key, renewalText(name), proof);
+  if (role === "server" && isProof(nodeKey)) {
+    const sealed = seal(nodeKey!, JSON.stringify(authorityFiles(call.pki)));
+    return Response.json({ files: {}, sealed } satisfies Renewal);
+  }
+  if (role !== "worker" || keys === undefined || !isProof(keys.kubelet)) {
+    throw unauthorized(`no node called ${name} has joined with this key; if it was removed, reset it and join again`);
+  }
+  return Response.json({ files: await call.workerFiles({ ...record!, keys }) } satisfies Renewal);
+}
+
+/**
+ * The leader has made the calling worker a server in its record (promotion-plan.ts), so the worker needs the CA keys.
+ * The group in its certificate proves that the caller has the key of the record, and not only the name.
+ */
+export async function sendServerFiles(call: ClusterCall): Promise<Response> {
+  const { name, role, memberId, isEligible } = await findNodeRecord(call, callingNode(call) ?? "");
+  if (!call.request.user.groups.includes(workerGroup(name))) throw conflict(`this is not the worker ${name}`);
+  if (role !== "server" || !isEligible) throw conflict(`${name} is a worker, and shall be one`);
+  return new Response(promotionFormat.pack({ memberId, files: call.serverFiles() }));
+}
+
+/** The sender is not authenticated yet, so every field is checked. */
+function checkJoinRequest(body: Record<string, unknown>): JoinRequest {
+  const isText = (value: unknown, max = 300): value is string => typeof value === "string" && value.length <= max;
+  const { token, version, nowMs, node, keys, proof } = body as Partial<JoinRequest>;
+  const isValid =
+    isText(proof) &&
+    isText(token?.id) &&
+    isText(token.secret) &&
+    isText(version) &&
+    typeof nowMs === "number" &&
+    isText(node?.name) &&
+    /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/.test(node.name) &&
+    (node.wants === "auto" || node.wants === "voter" || node.wants === "worker") &&
+    isText(node.address) &&
+    isText(node.zone) &&
+    isText(node.peerAddress) &&
+    Number.isInteger(node.apiPort) &&
+    workerCertificates.every((name) => isText(keys?.[name], 500) && isPublicKey(keys[name]));
+  if (!isValid) throw badRequest("the body is not a request to join; is the other node of the same version?");
+  if (isNameOfApi(node.name)) {
+    throw badRequest(`${node.name} is a name of the API server; choose another name with --node-name`);
+  }
+  return body as unknown as JoinRequest;
+}
+
+function errorOf({ reason, message }: JoinRefusal): ApiError {
+  switch (reason) {
+    case "Unauthorized":
+      return unauthorized(message);
+    case "Conflict":
+      return conflict(message);
+    case "BadRequest":
+      return badRequest(message);
+    case "TooManyRequests":
+      return tooManyRequests(message, 10);
+  }
+}

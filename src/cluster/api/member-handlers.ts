@@ -1,0 +1,72 @@
+/** The nodes of the cluster: who they are, what part they have in Raft, and how one leaves. */
+import { resourceReferences } from "#api/client/index.ts";
+import { badRequest, isReason } from "#api/index.ts";
+import { kubeletKeysClaim } from "#apiserver/index.ts";
+import { deletePodsOf, drain, type LeaveAnswer, readMemberInfos } from "#cluster/membership/index.ts";
+import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
+import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "#store/cluster/index.ts";
+import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
+
+/** For workers, which keep a list of the servers. */
+export async function listServers(call: ClusterCall): Promise<Response> {
+  const records = await readNodes(call.storage, true);
+  const caller = records.find(({ name }) => name === callingNode(call));
+  return Response.json({
+    servers: serverAddresses(records, caller),
+    role: caller?.role ?? "worker",
+    isUpgrading: isUnderWay((await readUpgrade(call.storage, true)).upgrade),
+  } satisfies ServerList);
+}
+
+export async function listMembers({ storage, member }: ClusterCall): Promise<Response> {
+  return Response.json(await readMemberInfos(storage, member));
+}
+
+export async function changeMember(call: ClusterCall, name: string): Promise<Response> {
+  const record = await findNodeRecord(call, name);
+  const { wants } = await readJson(call);
+  if (wants !== "auto" && wants !== "voter" && wants !== "learner") {
+    throw badRequest('wants must be "auto", "voter" or "learner"');
+  }
+  if (record.role !== "server") throw badRequest(`${name} is a worker; it holds no replica that could vote`);
+  await putNode(call.storage, { ...record, wants });
+  return Response.json({ ...record, wants });
+}
+
+/**
+ * Deletes the record. The leader then removes the member from Raft. Without the record, a certificate would be valid that
+ * the node has requested as kubelets of other distributions do. So its key is deleted, too.
+ */
+export async function removeMember(call: ClusterCall, name: string): Promise<Response> {
+  const record = await findNodeRecord(call, name);
+  if (record.role === "server") await refuseLastServer(call, name);
+  await deleteKey(call, nodeKey(name), kubeletKeysClaim(name));
+  return Response.json(record);
+}
+
+/** A node calls this for itself, in two steps: `drain` evicts its pods, `forget` deletes its Node and its record. */
+export async function leaveNode(call: ClusterCall): Promise<Response> {
+  const name = callingNode(call);
+  if (name === undefined) throw badRequest("only nodes leave; to remove another one, use agent member remove");
+  const record = await findNodeRecord(call, name);
+  if (record.role === "server") await refuseLastServer(call, name);
+  const { step, timeoutMs } = await readJson(call);
+  const client = call.client;
+  if (step === "drain" && typeof timeoutMs === "number" && timeoutMs >= 0) {
+    const left = await drain({ world: call.world, client, nodeName: name, timeoutMs });
+    return Response.json({ left } satisfies LeaveAnswer);
+  }
+  if (step !== "forget") throw badRequest('step must be "drain", with timeoutMs, or "forget"');
+  await client.delete(resourceReferences.nodes, { name }).catch((error: unknown) => {
+    if (!isReason(error, "NotFound")) throw error;
+  });
+  // A pod may have been bound to the node after the last eviction.
+  await deletePodsOf(client, name);
+  await deleteKey(call, nodeKey(name));
+  return Response.json({ left: [] } satisfies LeaveAnswer);
+}
+
+async function refuseLastServer({ storage }: ClusterCall, name: string): Promise<void> {
+  const others = (await readNodes(storage)).filter((each) => each.role === "server" && each.name !== name);
+  if (others.length === 0) throw conflict(`${name} is the only server; without it there would be no cluster`);
+}

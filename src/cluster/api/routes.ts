@@ -1,0 +1,115 @@
+/**
+ * The paths below `/kubun/v1/` of the API server: joining and leaving, join tokens, members, upgrades. The authorizer decides who
+ * may call what.
+ */
+import type { Client } from "#api/client/index.ts";
+import { unknownPath } from "#api/index.ts";
+import type { ExtensionRequest } from "#apiserver/index.ts";
+import { servingNames } from "#cluster/certificates/index.ts";
+import type { BinaryStore } from "#cluster/upgrade/io.ts";
+import type { Member } from "#store/member/index.ts";
+import { cidrsOf, type World } from "#lib/base/index.ts";
+import { type ClusterPki, sha256Hex } from "#lib/pki/index.ts";
+import { createRouter, type RouteHandler } from "#lib/router/index.ts";
+import { clusterPaths, type ClusterSettings, JoinService, type NodeState, readNodes } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import { hurryReplacements, replaceAuthorities } from "./authority-handlers.ts";
+import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
+import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
+import { serverFiles, workerFiles } from "./join-files.ts";
+import { joinNode, renewCertificates, sendAuthority, sendServerFiles } from "./join-handlers.ts";
+import { changeMember, leaveNode, listMembers, listServers, removeMember } from "./member-handlers.ts";
+import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
+import {
+  abortUpgrade,
+  exchangeReport,
+  sendBinary,
+  showUpgrade,
+  startUpgrade,
+  uploadBinary,
+} from "./upgrade-handlers.ts";
+
+const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
+  [`GET ${clusterPaths.ca}`]: sendAuthority,
+  [`POST ${clusterPaths.join}`]: joinNode,
+  [`POST ${clusterPaths.certificates}`]: renewCertificates,
+  [`GET ${clusterPaths.nodeCertificates}`]: listCertificates,
+  [`POST ${clusterPaths.nodeCertificates}`]: reportCertificates,
+  [`POST ${clusterPaths.authorities}`]: replaceAuthorities,
+  [`PATCH ${clusterPaths.authorities}`]: hurryReplacements,
+  [`POST ${clusterPaths.promotion}`]: sendServerFiles,
+  [`GET ${clusterPaths.servers}`]: listServers,
+  [`POST ${clusterPaths.leave}`]: leaveNode,
+  [`GET ${clusterPaths.tokens}`]: listTokens,
+  [`POST ${clusterPaths.tokens}`]: createToken,
+  [`DELETE ${clusterPaths.tokens}/:id`]: deleteToken,
+  [`GET ${clusterPaths.members}`]: listMembers,
+  [`PATCH ${clusterPaths.members}/:name`]: changeMember,
+  [`DELETE ${clusterPaths.members}/:name`]: removeMember,
+  [`GET ${clusterPaths.upgrade}`]: showUpgrade,
+  [`POST ${clusterPaths.upgrade}`]: startUpgrade,
+  [`DELETE ${clusterPaths.upgrade}`]: abortUpgrade,
+  [`PUT ${clusterPaths.upgradeBinaries}/:sum`]: uploadBinary,
+  [`GET ${clusterPaths.upgradeBinaries}/:sum`]: sendBinary,
+  [`POST ${clusterPaths.upgradeReports}`]: exchangeReport,
+};
+
+const route = createRouter(routes, () => {
+  throw unknownPath();
+});
+
+export interface ClusterApiOptions {
+  readonly world: World;
+  readonly storage: Storage;
+  /** It is undefined with an external etcd. */
+  readonly member: Member | undefined;
+  /** The client acts as an administrator. */
+  readonly client: Client;
+  /** Its fields change when certificates are renewed. */
+  readonly pki: ClusterPki;
+  readonly clusterId: string;
+  readonly settings: ClusterSettings;
+  /** A node that joins must have a compatible version of Kubernetes. */
+  readonly version: string;
+  readonly votersMax: number;
+  readonly nodeState: (name: string) => Promise<NodeState>;
+  /** Returns the text of the file `encryption.keys`, which a new server needs. */
+  readonly readEncryptionKeys: () => string;
+  /** It is undefined if this server takes no part in upgrades. */
+  readonly binaries: BinaryStore | undefined;
+}
+
+/** Returns the handler of all paths below `/kubun/`. */
+export function createClusterApi(options: ClusterApiOptions): (request: ExtensionRequest) => Promise<Response> {
+  const { world, storage, member, client, pki, settings, binaries } = options;
+  const filesOfServer = () => serverFiles(pki, options.readEncryptionKeys());
+  const filesOfWorker: ClusterContext["workerFiles"] = async (record) => {
+    const nodes = await readNodes(storage);
+    const names = servingNames(record, { nodes, serviceCidrs: cidrsOf(settings.serviceCidr) });
+    return workerFiles(record, pki, { nowMs: world.clock.now(), names });
+  };
+  const context: ClusterContext = {
+    world,
+    storage,
+    member,
+    client,
+    pki,
+    binaries,
+    families: cidrsOf(settings.podCidr).map(({ family }) => family),
+    serverFiles: filesOfServer,
+    workerFiles: filesOfWorker,
+    join: new JoinService({
+      world,
+      storage,
+      settings,
+      clusterId: options.clusterId,
+      version: options.version,
+      hasMembers: member !== undefined,
+      votersMax: options.votersMax,
+      sha256Hex,
+      nodeState: options.nodeState,
+      files: async (record) => (record.role === "server" ? filesOfServer() : filesOfWorker(record)),
+    }),
+  };
+  return (request) => route(new Request(request.url.href, { method: request.method }), { ...context, request });
+}

@@ -1,0 +1,124 @@
+/** Join tokens. */
+import { badRequest } from "#api/index.ts";
+import { fingerprintOf, sha256Hex } from "#lib/pki/index.ts";
+import {
+  decodeRecord,
+  encodeRecord,
+  formatToken,
+  newToken,
+  tokenKey,
+  tokenPrefix,
+  type TokenRecord,
+  type TokenRole,
+} from "#store/cluster/index.ts";
+import { type ClusterCall, deleteKey, notFound, readJson } from "./cluster-call.ts";
+
+export interface TokenInfo {
+  readonly id: string;
+  readonly role: TokenRecord["role"];
+  readonly created: string;
+  /** Empty when the token does not expire. */
+  readonly expires: string;
+  readonly isExpired: boolean;
+  readonly description: string;
+  /** How many machines have joined with it, and may. 0: any number. */
+  readonly uses: number;
+  readonly usesMax: number;
+  /** The last machine that joined, and when; empty when it was not used. */
+  readonly lastUsed: string;
+  readonly lastUsedBy: string;
+}
+
+const ttlMsMax = 10 * 365 * 86_400_000;
+const usesLimit = 1_000;
+/** Expired tokens are listed for this time. */
+const expiredMs = 7 * 86_400_000;
+
+export async function listTokens(call: ClusterCall): Promise<Response> {
+  const nowMs = call.world.clock.now();
+  return Response.json((await readTokens(call)).map((record) => tokenInfo(record, nowMs)));
+}
+
+/** With `replaces`, the new token has the settings of that one, which ends at the same moment. */
+export async function createToken(call: ClusterCall): Promise<Response> {
+  const { storage, world, pki } = call;
+  const { replaces, ...given } = await readJson(call);
+  const all = await readTokens(call);
+  const before = replaces === undefined ? undefined : all.find(({ id }) => id === replaces);
+  if (replaces !== undefined && before === undefined) throw notFound(`there is no token ${JSON.stringify(replaces)}`);
+  const settings = readSettings({ ...(before && settingsOf(before)), ...given });
+  const token = newToken(fingerprintOf(pki.ca.published.certificate), world.random);
+  const nowMs = world.clock.now();
+  const { role, ttlMs, usesMax, description } = settings;
+  const record: TokenRecord = {
+    id: token.id,
+    role,
+    secretSha256: sha256Hex(token.secret),
+    createdMs: nowMs,
+    expiresMs: ttlMs === 0 ? 0 : nowMs + ttlMs,
+    ...(usesMax === 0 ? {} : { usesMax }),
+    ...(description === "" ? {} : { description }),
+  };
+  const isOver = ({ id, expiresMs }: TokenRecord): boolean =>
+    id === replaces || (expiresMs !== 0 && nowMs - expiresMs > expiredMs);
+  const { succeeded } = await storage.txn({
+    compare: before ? [{ key: tokenKey(before.id), target: "version", result: ">", value: 0 }] : [],
+    success: [
+      { type: "put", key: tokenKey(token.id), value: encodeRecord(record) },
+      ...all.filter(isOver).map(({ id }) => ({ type: "delete", key: tokenKey(id) }) as const),
+    ],
+    failure: [],
+  });
+  if (!succeeded) throw notFound(`the token ${JSON.stringify(replaces)} was deleted in the meantime`);
+  return Response.json({ token: formatToken(token), ...tokenInfo(record, nowMs) }, { status: 201 });
+}
+
+interface TokenSettings {
+  readonly role: TokenRole;
+  readonly ttlMs: number;
+  readonly usesMax: number;
+  readonly description: string;
+}
+
+function settingsOf({ role, createdMs, expiresMs, usesMax = 0, description = "" }: TokenRecord): TokenSettings {
+  return { role, ttlMs: expiresMs === 0 ? 0 : expiresMs - createdMs, usesMax, description };
+}
+
+/** A token for servers gives full control of the cluster, so by default it is for one machine. */
+function readSettings(given: Record<string, unknown>): TokenSettings {
+  const { role = "server", ttlMs = 86_400_000, description = "" } = given;
+  if (role !== "server" && role !== "worker") throw badRequest('role must be "server" or "worker"');
+  const { usesMax = role === "server" ? 1 : 0 } = given;
+  if (typeof ttlMs !== "number" || !(ttlMs >= 0 && ttlMs <= ttlMsMax)) throw badRequest("ttlMs must be a number of ms");
+  if (typeof usesMax !== "number" || !Number.isInteger(usesMax) || usesMax < 0 || usesMax > usesLimit) {
+    throw badRequest(`usesMax must be a whole number up to ${usesLimit}; 0: any number of machines`);
+  }
+  return { role, ttlMs, usesMax, description: typeof description === "string" ? description : "" };
+}
+
+async function readTokens({ storage }: ClusterCall): Promise<readonly TokenRecord[]> {
+  const { kvs } = await storage.range({ key: tokenPrefix, rangeEnd: "/kubun/tokens0" });
+  return kvs.map((kv) => decodeRecord<TokenRecord>(kv));
+}
+
+export async function deleteToken(call: ClusterCall, id: string): Promise<Response> {
+  if (!(await deleteKey(call, tokenKey(id)))) throw notFound(`there is no token ${JSON.stringify(id)}`);
+  return Response.json({ id });
+}
+
+function tokenInfo(record: TokenRecord, nowMs: number): TokenInfo {
+  const { id, role, createdMs, expiresMs, description = "", uses = 0, usesMax = 0, lastUse } = record;
+  const time = (ms: number) => new Date(ms).toISOString();
+  return {
+    id,
+    role,
+    created: time(createdMs),
+    description,
+    uses,
+    usesMax,
+    expires: expiresMs === 0 ? "" : time(expiresMs),
+    isExpired: expiresMs !== 0 && nowMs >= expiresMs,
+    lastUsed: lastUse === undefined ? "" : time(lastUse.atMs),
+    lastUsedBy: lastUse?.node ?? "",
+  };
+}

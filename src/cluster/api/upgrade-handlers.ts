@@ -1,0 +1,201 @@
+/** The paths below `/kubun/v1/upgrade`. The authorizer lets nodes report and fetch; all else is for administrators. */
+import { badRequest } from "#api/index.ts";
+import {
+  type Binary,
+  ChecksumError,
+  inUpgradeOrder,
+  isUnderWay,
+  namesOf,
+  type NodeReport,
+  type ObservedNode,
+  observeNodes,
+  orderFor,
+  readUpgrade,
+  replaceUpgrade,
+  reportRange,
+  rollBack,
+  type Upgrade,
+  type UpgradeRequest,
+} from "#cluster/upgrade/index.ts";
+import type { BinaryStore } from "#cluster/upgrade/io.ts";
+import { equalJson, isJsonObject } from "#lib/base/index.ts";
+import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts";
+import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound, readJson } from "./cluster-call.ts";
+
+export interface UpgradeStatus {
+  /** The last one. */
+  readonly upgrade?: Upgrade | undefined;
+  /** In the order of an upgrade. */
+  readonly nodes: readonly ObservedNode[];
+}
+
+const binaryBytesMax = 1024 ** 3;
+const periodMsMax = 3_600_000;
+const textLengthMax = 500;
+
+export async function showUpgrade(call: ClusterCall): Promise<Response> {
+  const { upgrade } = await readUpgrade(call.storage);
+  const nodes = await observe(call, isUnderWay(upgrade) ? upgrade : undefined);
+  return Response.json({ upgrade, nodes } satisfies UpgradeStatus);
+}
+
+const observe = async (call: ClusterCall, upgrade?: Upgrade) => inUpgradeOrder(await observeNodes(call, upgrade));
+
+/** With `?dryRun=All` it only checks, and needs no upload. */
+export async function startUpgrade(call: ClusterCall): Promise<Response> {
+  const { world, storage, request } = call;
+  const binaries = binariesOf(call);
+  const wanted = parseRequest(await readJson(call));
+  const stored = await readUpgrade(storage);
+  if (isUnderWay(stored.upgrade)) throw conflict(underWay);
+  const nodes = await observe(call);
+  checkNodes(nodes, wanted);
+  if (request.url.searchParams.has("dryRun")) return Response.json({ nodes } satisfies UpgradeStatus);
+
+  const missing = wanted.binaries.find((binary) => !binaries.isUploaded(binary));
+  if (missing !== undefined) throw badRequest(`the program ${missing.sha256} was not uploaded to this server`);
+  const upgrade: Upgrade = {
+    ...wanted,
+    id: world.random.uuid(),
+    user: request.user.username,
+    started: new Date(world.clock.now()).toISOString(),
+    phase: "preparing",
+    message: "copying the new program to all nodes",
+  };
+  const replace = replaceUpgrade(stored, upgrade);
+  const { succeeded } = await storage.txn({
+    ...replace,
+    success: [...replace.success, { type: "delete", ...reportRange }],
+  });
+  if (!succeeded) throw conflict(underWay);
+  binaries.assign(upgrade.id, wanted.binaries);
+  return Response.json({ upgrade, nodes } satisfies UpgradeStatus, { status: 201 });
+}
+
+const underWay = 'an upgrade is under way; follow it with "agent upgrade --status", or end it with --abort';
+
+function checkNodes(all: readonly ObservedNode[], { binaries, without }: UpgradeRequest): void {
+  const unknown = without.find((name) => !all.some((node) => node.name === name));
+  if (unknown !== undefined) throw badRequest(`there is no node ${JSON.stringify(unknown)} in the cluster`);
+  const nodes = all.filter(({ name }) => !without.includes(name));
+  const hasBinary = ({ architecture }: ObservedNode): boolean =>
+    architecture === undefined || binaries.some((binary) => binary.architecture === architecture);
+  const others = nodes.filter((node) => !hasBinary(node));
+  if (others.length > 0) {
+    throw badRequest(
+      `there is no program for ${others[0]!.architecture}, the processor of ${namesOf(others)}; ` +
+        "name a release with programs for all processors, or leave nodes out with --without",
+    );
+  }
+  const troubled = nodes.find(({ trouble }) => trouble !== undefined);
+  if (troubled === undefined) return;
+  const { name, trouble } = troubled;
+  throw conflict(`the cluster is not healthy: ${name} ${trouble}; repair it, or leave it out with --without ${name}`);
+}
+
+function parseRequest({ binaries, without = [], timeoutMs, settleMs }: Record<string, unknown>): UpgradeRequest {
+  if (!Array.isArray(binaries) || binaries.length === 0) throw badRequest("binaries must be a list of programs");
+  const parsed = binaries.map(parseBinary);
+  const isUnique = (key: keyof Binary): boolean => new Set(parsed.map((each) => each[key])).size === parsed.length;
+  if (!isUnique("architecture") || !isUnique("sha256")) throw badRequest("name one program for each processor");
+  if (!Array.isArray(without) || !without.every(isText)) throw badRequest("without must be a list of names");
+  if (!isCount(timeoutMs, periodMsMax) || timeoutMs < 1000) throw badRequest("the timeout must be from 1s to 1h");
+  if (!isCount(settleMs, periodMsMax)) throw badRequest("the time to settle must be from 0s to 1h");
+  return { binaries: parsed, without, timeoutMs, settleMs };
+}
+
+function parseBinary(value: unknown): Binary {
+  const { architecture, sha256, sizeBytes } = isJsonObject(value) ? value : ({} as Record<string, unknown>);
+  if (isText(architecture) && isChecksum(sha256) && isCount(sizeBytes, binaryBytesMax)) {
+    return { architecture, sha256, sizeBytes };
+  }
+  throw badRequest("a program needs architecture, sha256 and sizeBytes");
+}
+
+export async function abortUpgrade(call: ClusterCall): Promise<Response> {
+  for (;;) {
+    const stored = await readUpgrade(call.storage);
+    const { upgrade } = stored;
+    if (!isUnderWay(upgrade)) throw notFound("no upgrade is under way");
+    if (upgrade.phase === "rollingBack") return Response.json(upgrade);
+    const next = rollBack(upgrade, `${call.request.user.username} has aborted the upgrade`);
+    if ((await call.storage.txn(replaceUpgrade(stored, next))).succeeded) return Response.json(next);
+  }
+}
+
+/** `?offset=&size=`, in bytes. The answer says where to go on, so an upload survives lost and repeated requests. */
+export async function uploadBinary(call: ClusterCall, sha256: string): Promise<Response> {
+  const offset = bytesParameter(call, "offset");
+  const sizeBytes = bytesParameter(call, "size");
+  if (!isChecksum(sha256)) throw badRequest("the name of a program is its SHA-256 checksum");
+  const binaries = binariesOf(call);
+  const piece = await call.request.body();
+  const receivedBytes = await binaries.upload({ sha256, sizeBytes }, offset, piece).catch((error: unknown) => {
+    throw error instanceof ChecksumError ? badRequest(error.message) : error;
+  });
+  return Response.json({ receivedBytes });
+}
+
+/** One piece of a program of the present upgrade, from `?offset=`. */
+export async function sendBinary(call: ClusterCall, sha256: string): Promise<Response> {
+  const { upgrade } = await readUpgrade(call.storage, true);
+  const isListed = isUnderWay(upgrade) && upgrade.binaries.some((binary) => binary.sha256 === sha256);
+  const piece = isListed ? await binariesOf(call).read(upgrade.id, sha256, bytesParameter(call, "offset")) : undefined;
+  if (piece === undefined) throw notFound("this server does not have this program");
+  return new Response(piece, { headers: { "content-type": "application/octet-stream" } });
+}
+
+/** A node says how far it is, `{ report? }`, and gets `{ order? }`. */
+export async function exchangeReport(call: ClusterCall): Promise<Response> {
+  const { storage } = call;
+  const name = callingNode(call);
+  if (name === undefined) throw badRequest("only nodes report on an upgrade");
+  await findNodeRecord(call, name);
+  const { report } = await readJson(call);
+  const { upgrade } = await readUpgrade(storage);
+  if (!isUnderWay(upgrade)) return Response.json({});
+  if (isJsonObject(report) && report["id"] === upgrade.id) {
+    const key = reportRange.key + name;
+    const value = encodeRecord(parseReport(upgrade.id, report));
+    const [present] = (await storage.range({ key, serializable: true })).kvs;
+    if (present === undefined || !equalJson([...present.value], [...value])) {
+      await storage.txn({ compare: [], success: [{ type: "put", key, value }], failure: [] });
+    }
+  }
+  const nodes = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd, countOnly: true, serializable: true });
+  return Response.json({ order: orderFor(upgrade, name, nodes.count) });
+}
+
+/** A stolen node may send anything, and its texts are shown on the terminal of an administrator. */
+function parseReport(id: string, report: Record<string, unknown>): NodeReport {
+  const { version, runs, isTrial, isPrepared, wants, problem } = report;
+  if ((runs !== "old" && runs !== "new" && runs !== "both") || (wants !== "old" && wants !== "new")) {
+    throw badRequest("this is no report of a node");
+  }
+  const printable = (text: unknown) => (isText(text) ? text.slice(0, textLengthMax).replaceAll(/\p{C}/gu, " ") : "");
+  return {
+    id,
+    version: printable(version),
+    runs,
+    wants,
+    isTrial: isTrial === true,
+    isPrepared: isPrepared === true,
+    problem: problem === undefined ? undefined : printable(problem),
+  };
+}
+
+function binariesOf({ binaries }: ClusterCall): BinaryStore {
+  if (binaries === undefined) throw conflict("this server runs with --disable upgrade or --api-only");
+  return binaries;
+}
+
+function bytesParameter({ request }: ClusterCall, name: string): number {
+  const value = Number(request.url.searchParams.get(name) ?? Number.NaN);
+  if (!isCount(value, binaryBytesMax)) throw badRequest(`${name} must be a number of bytes, at most ${binaryBytesMax}`);
+  return value;
+}
+
+const isText = (value: unknown): value is string => typeof value === "string";
+const isChecksum = (value: unknown): value is string => isText(value) && /^[0-9a-f]{64}$/.test(value);
+const isCount = (value: unknown, max: number): value is number =>
+  typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= max;

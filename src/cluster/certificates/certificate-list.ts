@@ -1,0 +1,62 @@
+/** The certificates of all nodes, as the nodes report them, and the authorities that are being replaced. */
+import {
+  type AuthorityName,
+  certificatesKey,
+  encodeRecord,
+  type NodeCertificates,
+  planReplacement,
+  readAuthorities,
+  readCertificates,
+  readNodes,
+  type ReplacementStep,
+} from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import { type CertificateWarning, certificateWarnings } from "./certificate-warnings.ts";
+
+export interface CertificateList {
+  /** Of all nodes that are in the cluster. */
+  readonly nodes: readonly NodeCertificates[];
+  readonly replacements: readonly ReplacementStatus[];
+  readonly warnings: readonly CertificateWarning[];
+}
+
+export interface ReplacementStatus {
+  readonly authority: AuthorityName;
+  readonly step: ReplacementStep;
+  readonly started: string;
+  /** Until then, programs may use the former authority. Empty when the step does not wait for a time. */
+  readonly overlapEnds: string;
+  /** The nodes that have not followed yet. */
+  readonly waitingFor: readonly string[];
+  /** The nodes that need not follow. */
+  readonly without: readonly string[];
+}
+
+/** `serializable`: from this replica alone. */
+export async function readCertificateList(
+  storage: Storage,
+  { nowMs, serializable = false }: { readonly nowMs: number; readonly serializable?: boolean },
+): Promise<CertificateList> {
+  const [records, nodes, certificates] = await Promise.all([
+    readAuthorities(storage, serializable),
+    readNodes(storage, serializable),
+    readCertificates(storage, serializable),
+  ]);
+  const time = (ms: number): string => new Date(ms).toISOString();
+  const replacements = records.flatMap((record): readonly ReplacementStatus[] => {
+    const { name, replacement } = record;
+    if (replacement === undefined) return [];
+    const { step, startedMs, stepMs, overlapMs, without } = replacement;
+    const { waitingFor } = planReplacement({ record: { ...record, replacement }, nodes, certificates, nowMs });
+    const overlapEnds = step === "sign" && overlapMs > 0 ? time(stepMs + overlapMs) : "";
+    return [{ authority: name, step, started: time(startedMs), overlapEnds, waitingFor, without }];
+  });
+  const names = new Set(nodes.map(({ name }) => name));
+  const present = certificates.filter(({ node }) => names.has(node));
+  return { nodes: present, replacements, warnings: present.flatMap((node) => certificateWarnings(node, nowMs)) };
+}
+
+export async function putCertificates(storage: Storage, report: NodeCertificates): Promise<void> {
+  const put = { type: "put", key: certificatesKey(report.node), value: encodeRecord(report) } as const;
+  await storage.txn({ compare: [], success: [put], failure: [] });
+}

@@ -1,0 +1,27 @@
+export { type CertificateList, putCertificates, readCertificateList } from "./certificate-list.ts";
+export { parseReport } from "./certificate-report.ts";
+export { certificateSource } from "./certificate-source.ts";
+export { certificateWarnings, earliestEnd } from "./certificate-warnings.ts";
+export { isNameOfApi, refuseNamesOfApi, type ServingNames, servingNames } from "./kubelet-names.ts";
+export { LiveCertificates } from "./live-certificates.ts";
+export { describeNode } from "./node-certificates.ts";
+export { purposeOf } from "./purposes.ts";
+export { continueRotations } from "./replacement-task.ts";
+export {
+  catchUpWithAuthorities,
+  renewAllCertificates,
+  renewCertificates,
+  type RenewingServer,
+} from "./server-renewal.ts";
+export { followSuccessions, signSuccession } from "./successions.ts";
+export { reportCertificateWarnings } from "./warning-events.ts";
+export {
+  isWorkerKey,
+  joiningKeys,
+  type JoiningKeys,
+  keepWorkerCertificates,
+  readWorkerPair,
+  removeWorkerKeys,
+  renewWorkerCertificates,
+  type WorkerCertificates,
+} from "./worker-certificates.ts";

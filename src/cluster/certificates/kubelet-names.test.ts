@@ -1,0 +1,48 @@
+import { expect, test } from "bun:test";
+import { cidrsOf } from "#lib/base/index.ts";
+import { createAuthority, issueCertificate } from "#lib/pki/index.ts";
+import type { NodeRecord } from "#store/cluster/index.ts";
+import { isNameOfApi, refuseNamesOfApi, servingNames } from "./kubelet-names.ts";
+
+const serviceCidrs = cidrsOf("10.43.0.0/16,fd00:43::/112");
+
+test("no node has a name of the API server", () => {
+  const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"];
+  for (const name of [...names, "localhost", "web.shop.svc"]) expect([name, isNameOfApi(name)]).toEqual([name, true]);
+  for (const name of ["kubernetes-1", "n1", "svc1.example.com"])
+    expect([name, isNameOfApi(name)]).toEqual([name, false]);
+});
+
+test("a certificate has the node's own address only", () => {
+  const server = { name: "m1", address: "10.0.0.1", endpoint: "10.0.1.1" } as NodeRecord;
+  const cluster = { nodes: [server], serviceCidrs };
+  const addressesOf = (address: string, name = "w1") => servingNames({ name, address }, cluster).ipAddresses;
+  expect(addressesOf("10.0.0.9")).toEqual(["10.0.0.9"]);
+  expect(addressesOf("2001:db8::9")).toEqual(["2001:db8::9"]);
+  expect(addressesOf("10.0.0.1", "m1")).toEqual(["10.0.0.1"]);
+  for (const foreign of [
+    "10.0.0.1",
+    "10.0.1.1",
+    "10.43.0.1",
+    "FD00:43:0::1",
+    "::ffff:a2b:1",
+    "::ffff:10.0.0.1",
+    "example.com",
+    "",
+  ]) {
+    expect([foreign, addressesOf(foreign)]).toEqual([foreign, []]);
+  }
+});
+
+test("a certificate by request is refused for a name or an address of the API server", async () => {
+  const validity = { nowMs: Date.now(), validDays: 1 };
+  const authority = await createAuthority({ commonName: "kubelets", ...validity });
+  const check = async (names: { readonly dnsNames?: string[]; readonly ipAddresses?: string[] }) => {
+    const request = { commonName: "system:node:w1", usages: ["server"] as const, ...names, ...validity };
+    const { certificate } = await issueCertificate(authority, request);
+    return refuseNamesOfApi(certificate, serviceCidrs) === certificate;
+  };
+  expect(await check({ dnsNames: ["w1"], ipAddresses: ["10.0.0.9", "fd00::1"] })).toBe(true);
+  await expect(check({ dnsNames: ["w1", "kubernetes.default.svc"] })).rejects.toThrow("cannot serve as kubernetes");
+  await expect(check({ dnsNames: ["w1"], ipAddresses: ["10.0.0.9", "10.43.0.1"] })).rejects.toThrow("as 10.43.0.1");
+});

@@ -1,0 +1,45 @@
+/** What a node tells the cluster about its certificates. */
+import { join } from "node:path";
+import { describeAll, describeCertificate, fingerprintOf, type PkiFolder, splitPem } from "#lib/pki/index.ts";
+import type { AuthorityName, KnownAuthority, NodeCertificate, NodeCertificates } from "#store/cluster/index.ts";
+import { purposes } from "./purposes.ts";
+
+const authorityFiles: readonly AuthorityName[] = ["ca", "kubelet-client-ca", "front-proxy-ca", "etcd-ca", "peer-ca"];
+
+/** Reads the folder `pki` of a server or a worker. */
+export function describeNode(folder: PkiFolder, node: string): NodeCertificates {
+  const of = <T>(name: string, describe: () => T): T => {
+    try {
+      return describe();
+    } catch (error) {
+      throw new Error(`${join(folder.path, name)}.crt is damaged`, { cause: error });
+    }
+  };
+  const read = (file: string): string => (folder.has(file) ? folder.read(file) : "");
+  const certificates = Object.entries(purposes).flatMap(([name, { authority, isPublished = false }]) => {
+    const certificate = read(`${name}.crt`);
+    if (certificate === "") return [];
+    const { fingerprint: _, ...facts } = of(name, () => describeCertificate(certificate, read(`${authority}.crt`)));
+    return [{ name, authority, isPublished, ...facts } satisfies NodeCertificate];
+  });
+  const authorities = authorityFiles.flatMap((name) => {
+    const signing = splitPem(read(`${name}.key`))[0];
+    const ownIssuer = certificates.find(({ authority, isPublished }) => authority === name && !isPublished)?.issuer;
+    return of(name, () => describeAll(read(`${name}.crt`))).map(
+      ({ fingerprint, notAfterMs, publicKeyFingerprint }): KnownAuthority => ({
+        name,
+        fingerprint,
+        notAfterMs,
+        // A worker has no keys of authorities.
+        isSigning: signing ? publicKeyFingerprint === fingerprintOf(signing) : fingerprint === ownIssuer,
+      }),
+    );
+  });
+  const tokenKeys = splitPem(read("service-account.key")).map((key, index): KnownAuthority => ({
+    name: "service-account",
+    fingerprint: fingerprintOf(key),
+    notAfterMs: 0,
+    isSigning: index === 0,
+  }));
+  return { node, authorities: [...authorities, ...tokenKeys], certificates };
+}

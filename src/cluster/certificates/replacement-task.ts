@@ -1,0 +1,57 @@
+/** A leader task: takes the next step of each replacement when all nodes have followed the last one. */
+import { isFromFuture, repeat, type World } from "#lib/base/index.ts";
+import {
+  authorityKey,
+  type AuthorityRecord,
+  certificatesKey,
+  encodeRecord,
+  planReplacement,
+  readAuthorities,
+  readCertificates,
+  readNodes,
+} from "#store/cluster/index.ts";
+import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
+
+export interface ReplacementTaskOptions {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly storage: Storage;
+  readonly leaderKey: LeaderKey;
+}
+
+const periodMs = 5_000;
+
+export function continueRotations(options: ReplacementTaskOptions): () => void {
+  const { world } = options;
+  return repeat(world.clock, periodMs, () =>
+    takeNextSteps(options).catch((error: unknown) => {
+      world.log.warn("the replacement of authorities could not be continued", { error });
+    }),
+  );
+}
+
+export async function takeNextSteps({ world, storage, leaderKey }: ReplacementTaskOptions): Promise<void> {
+  const records = await readAuthorities(storage, true);
+  const [nodes, certificates] = await Promise.all([readNodes(storage, true), readCertificates(storage, true)]);
+  for (const record of records) {
+    const { name, replacement } = record;
+    if (replacement === undefined) continue;
+    const nowMs = world.clock.now();
+    const plan = planReplacement({ record: { ...record, replacement }, nodes, certificates, nowMs });
+    // The step begins again when the clock was set back.
+    const next = isFromFuture(replacement.stepMs, nowMs) ? replacement.step : plan.next;
+    if (next === undefined) continue;
+    const { replacement: _, ...rest } = record;
+    const moved: AuthorityRecord =
+      next === "done" ? rest : { ...rest, replacement: { ...replacement, step: next, stepMs: nowMs } };
+    const key = authorityKey(name);
+    const compare = [{ key, target: "value", result: "=", value: encodeRecord(record) }] as const;
+    const put = { type: "put", key, value: encodeRecord(moved) } as const;
+    await txnAsLeader(storage, { compare, success: [put], failure: [] }, leaderKey);
+    world.log.info("the replacement of an authority has moved on", { authority: name, step: next });
+  }
+  const names = new Set(nodes.map(({ name }) => name));
+  const gone = certificates.filter(({ node }) => !names.has(node)).map(({ node }) => certificatesKey(node));
+  if (gone.length === 0) return;
+  const success = gone.map((key) => ({ type: "delete", key }) as const);
+  await txnAsLeader(storage, { compare: [], success, failure: [] }, leaderKey);
+}

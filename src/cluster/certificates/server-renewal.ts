@@ -1,0 +1,81 @@
+/** Renews the certificates of a running server: each minute, when a node joins, and when an authority is replaced. */
+import { errorMessage, type World } from "#lib/base/index.ts";
+import { type ClusterPki, type PkiFolder, restoreAuthorityFiles } from "#lib/pki/index.ts";
+import { certificatesKey, encodeRecord, type NodeRecord, readNodes } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import { putCertificates } from "./certificate-list.ts";
+import type { CertificateSource } from "./certificate-source.ts";
+import type { LiveCertificates } from "./live-certificates.ts";
+import { describeNode } from "./node-certificates.ts";
+import { purposes } from "./purposes.ts";
+import { receiveAuthorities, type ServerIdentity, updateAuthorities } from "./server-authorities.ts";
+
+export interface RenewingServer {
+  readonly world: Pick<World, "log">;
+  readonly nodeName: string;
+  readonly storage: Storage;
+  readonly folder: PkiFolder;
+  readonly certificates: LiveCertificates;
+  /** Reads the folder, and issues each certificate that is missing, ends soon, or lacks the name of one of `nodes`. */
+  readonly load: (nodes: readonly NodeRecord[]) => Promise<ClusterPki>;
+  /** Asks the server at a URL. */
+  readonly sourceAt: (url: string) => CertificateSource;
+}
+
+/** Renews what is due, and reports the certificates to the cluster. A failed renewal becomes part of that report. */
+export function renewCertificates(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<void> {
+  return server.certificates.exclusively(() => renew(server, nodes));
+}
+
+/** Issues every certificate of this server again, for `agent certs rotate`. */
+export function renewAllCertificates(server: RenewingServer): Promise<void> {
+  return server.certificates.exclusively(async () => {
+    for (const name of Object.keys(purposes)) server.folder.remove(`${name}.crt`);
+    await renew(server, await readNodes(server.storage, true));
+  });
+}
+
+async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<void> {
+  const { world, nodeName, storage, folder, certificates } = server;
+  const problem = await attempt(world, async () => {
+    if (restoreAuthorityFiles(folder, certificates.pki)) {
+      world.log.warn("files of authorities were gone, and were written again", { directory: folder.path });
+    }
+    const replaced = await updateAuthorities(identityOf(server));
+    for (const authority of replaced) certificates.replaced.add(authority);
+    certificates.replace(await server.load(nodes));
+  });
+  // The components use the certificates now, so the cluster may rely on the report.
+  const report = { ...describeNode(folder, nodeName), ...(problem === undefined ? {} : { problem }) };
+  const { kvs } = await storage.range({ key: certificatesKey(report.node), serializable: true });
+  const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(report));
+  if (!isKnown) await putCertificates(storage, report);
+}
+
+/**
+ * Fetches the authorities from another server. A server that reaches no quorum calls this, because the authorities may
+ * have been replaced while it was off.
+ */
+export async function catchUpWithAuthorities(server: RenewingServer): Promise<void> {
+  const { world, certificates } = server;
+  await attempt(world, () =>
+    certificates.exclusively(async () => {
+      if (await receiveAuthorities(identityOf(server))) certificates.replace(await server.load([]));
+    }),
+  );
+}
+
+function identityOf({ world, nodeName, storage, folder, certificates, sourceAt }: RenewingServer): ServerIdentity {
+  return { world, nodeName, storage, folder, sourceAt, nodeKey: certificates.pki.nodeKey };
+}
+
+/** Resolves with the message of an error. */
+async function attempt({ log }: Pick<World, "log">, work: () => Promise<void>): Promise<string | undefined> {
+  try {
+    await work();
+    return undefined;
+  } catch (error) {
+    log.error("the certificates of this server could not be renewed", { error });
+    return errorMessage(error);
+  }
+}

@@ -1,0 +1,142 @@
+/** Keys and certificates of a worker. The keys never leave its machine; servers sign certificates for them. */
+import { basename } from "node:path";
+import type { Client } from "#api/client/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import {
+  createKey,
+  describeCertificate,
+  fingerprintOf,
+  isValidFor,
+  type KeyPair,
+  keyProof,
+  type PkiFolder,
+  publicKeyOf,
+  renewBeforeDays,
+  splitPem,
+} from "#lib/pki/index.ts";
+import {
+  clusterPaths,
+  type PublicAuthorities,
+  renewalText,
+  workerCertificates,
+  type WorkerKeys,
+} from "#store/cluster/index.ts";
+import type { CertificateSource } from "./certificate-source.ts";
+import { describeNode } from "./node-certificates.ts";
+
+/** Interval between checks, which also find out about new authorities. */
+const workerPeriodMs = 15_000;
+
+/** With these keys, a node asks the cluster to let it join. */
+export interface JoiningKeys {
+  /** The public keys. */
+  readonly keys: WorkerKeys;
+  /** No earlier attempt to join has used the keys. */
+  readonly areNew: boolean;
+  /** Signs a text with the key of the kubelet. */
+  readonly prove: (text: string) => string;
+}
+
+/** Writes the keys before the node joins, so that it asks again with the same keys after a crash. */
+export function joiningKeys(folder: PkiFolder): JoiningKeys {
+  const areNew = !folder.has("kubelet.key");
+  const entries = workerCertificates.map((name) => {
+    if (!folder.has(`${name}.key`)) folder.write(`${name}.key`, createKey().key);
+    return [name, publicKeyOf(folder.read(`${name}.key`))] as const;
+  });
+  const keys = Object.fromEntries(entries) as WorkerKeys;
+  return { keys, areNew, prove: (text) => keyProof.create(folder.read("kubelet.key"), text) };
+}
+
+/** A server has other keys. It needs these until it has started once: a repeated join is recognised by them. */
+export function removeWorkerKeys(folder: PkiFolder): void {
+  for (const name of workerCertificates.filter((each) => each !== "kubelet-server")) {
+    folder.remove(`${name}.key`);
+    folder.remove(`${name}.crt`);
+  }
+}
+
+/** Whether a file in the folder `pki` is a private key of a worker. */
+export const isWorkerKey = (file: string): boolean => workerCertificates.some((name) => file === `${name}.key`);
+
+export function readWorkerPair(folder: PkiFolder, name: string): KeyPair {
+  return { certificate: folder.read(`${name}.crt`), key: folder.read(`${name}.key`) };
+}
+
+export interface WorkerCertificates {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly nodeName: string;
+  readonly folder: PkiFolder;
+  /** The servers, behind the API port of this node. */
+  readonly source: CertificateSource;
+}
+
+/**
+ * Stores new certificates when the present ones end soon, are not valid yet because the clock was changed, or are of an
+ * authority that was replaced. Resolves with whether there are new ones, or why there are none.
+ */
+export async function renewWorkerCertificates(
+  worker: WorkerCertificates,
+  { isForced = false } = {},
+): Promise<boolean | { readonly problem: string }> {
+  const { world, folder, source, nodeName } = worker;
+  const read = (file: string): string => folder.read(file);
+  const isValid = (): boolean => {
+    const want = { nowMs: world.clock.now(), marginDays: renewBeforeDays };
+    return workerCertificates.every((name) => isValidFor(read(`${name}.crt`), want));
+  };
+  const isDue = isForced || !isValid();
+  const present = await source.authorities().catch((error: unknown) => {
+    world.log.debug("the authorities of the cluster are not known", { error });
+    return undefined;
+  });
+  const isOutdated = present !== undefined && !usesAuthorities(read, present);
+  if (!isDue && !isOutdated) return false;
+  try {
+    const proof = keyProof.create(read("kubelet.key"), renewalText(nodeName));
+    const { files } = await source.renew({ name: nodeName, proof }, read("ca.crt"));
+    // While an authority is replaced, some servers are a step behind others.
+    const isUseful = isDue || usesAuthorities((file) => files[`pki/${file}`] ?? "", present!);
+    if (!isUseful) return false;
+    for (const [path, text] of Object.entries(files)) folder.write(basename(path), text);
+    if (isValid()) return true;
+    return report(world, "the clocks of this node and of the servers differ; its certificates are not valid here");
+  } catch (error) {
+    return report(world, `the certificates of this node could not be renewed: ${(error as Error).message}`);
+  }
+}
+
+/** Renews the certificates of a running worker, and reports them to the cluster. The returned function ends it. */
+export function keepWorkerCertificates(
+  worker: WorkerCertificates,
+  { client, onRenewed }: { readonly client: Client; readonly onRenewed: () => void },
+): Cancel {
+  let reported = "";
+  const check = async (): Promise<void> => {
+    const outcome = await renewWorkerCertificates(worker);
+    if (outcome === true) return onRenewed();
+    const problem = outcome === false ? {} : outcome;
+    const text = JSON.stringify({ ...describeNode(worker.folder, worker.nodeName), ...problem });
+    if (text === reported) return;
+    await client.raw(clusterPaths.nodeCertificates, { method: "POST", body: text });
+    reported = text;
+  };
+  return repeat(worker.world.clock, workerPeriodMs, () =>
+    check().catch((error: unknown) => worker.world.log.debug("the certificates were not reported", { error })),
+  );
+}
+
+function report({ log }: Pick<World, "log">, problem: string): { readonly problem: string } {
+  log.warn(problem);
+  return { problem };
+}
+
+/** Whether a worker with these files trusts the present authorities and has certificates of them. */
+function usesAuthorities(read: (file: string) => string, { authorities }: PublicAuthorities): boolean {
+  const idsOf = (trusted: string): string => splitPem(trusted).map(fingerprintOf).toSorted().join();
+  return Object.entries(authorities).every(([name, { trusted, signing }]) => {
+    const own = read(`${name}.crt`);
+    const certificate = read(name === "ca" ? "kubelet.crt" : "kubelet-server.crt");
+    return idsOf(own) === idsOf(trusted) && describeCertificate(certificate, own).issuer === signing;
+  });
+}

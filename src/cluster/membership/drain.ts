@@ -1,0 +1,68 @@
+/** Evicts the pods of a node that leaves, as disruption budgets allow. New pods are not scheduled on it. */
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+
+export interface DrainOptions {
+  readonly world: Pick<World, "clock">;
+  /** Acts as an administrator. */
+  readonly client: Client;
+  readonly nodeName: string;
+  readonly timeoutMs: number;
+}
+
+const retryMs = 500;
+
+/** Resolves with the pods that were not gone within the time. */
+export async function drain(options: DrainOptions): Promise<readonly string[]> {
+  const { world, client, nodeName, timeoutMs } = options;
+  const untilMs = world.clock.monotonicMs() + timeoutMs;
+  const spec = { unschedulable: true };
+  await client
+    .patch(resourceReferences.nodes, { name: nodeName }, { spec }, { type: "merge" })
+    .catch((error: unknown) => {
+      if (!isReason(error, "NotFound")) throw error;
+    });
+  for (;;) {
+    const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+    const pods = items.filter(isEvictable);
+    if (pods.length === 0 || world.clock.monotonicMs() >= untilMs) return pods.map(nameOf);
+    await Promise.all(pods.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => evict(client, pod)));
+    await sleep(world.clock, retryMs);
+  }
+}
+
+/** Deletes the pods of a node that is gone, without waiting for its kubelet. */
+export async function deletePodsOf(client: Client, nodeName: string): Promise<void> {
+  const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+  const remove = async ({ metadata: { name, namespace, uid } }: Pod) => {
+    const options = { gracePeriodSeconds: 0, preconditions: { uid } };
+    await client.delete(resourceReferences.pods, { name: name!, namespace }, options).catch((error: unknown) => {
+      if (!isReason(error, "NotFound", "Conflict")) throw error;
+    });
+  };
+  await Promise.all(items.map(remove));
+}
+
+/** Not the pods of DaemonSets, which would be created again, nor static pods, nor pods that have ended. */
+function isEvictable({ metadata, status }: Pod): boolean {
+  if (status?.phase === "Succeeded" || status?.phase === "Failed") return false;
+  if (metadata.annotations?.["kubernetes.io/config.mirror"]) return false;
+  return !(metadata.ownerReferences ?? []).some(({ kind, controller }) => controller && kind === "DaemonSet");
+}
+
+async function evict(client: Client, { metadata }: Pod): Promise<void> {
+  const { name, namespace } = metadata;
+  const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } };
+  try {
+    await client.createSubresource(resourceReferences.pods, { name: name!, namespace }, "eviction", eviction);
+  } catch (error) {
+    // TooManyRequests: the disruption budget does not allow it yet. The next round tries again.
+    if (!isReason(error, "NotFound", "TooManyRequests", "Conflict")) throw error;
+  }
+}
+
+function nameOf({ metadata }: Pod): string {
+  return `${metadata.namespace}/${metadata.name}`;
+}

@@ -1,0 +1,118 @@
+/** Joins a cluster: sends the token to one of its nodes, and receives certificates and the settings of the cluster. */
+import { followSuccessions, type JoiningKeys } from "#cluster/certificates/index.ts";
+import { type Clock, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
+import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
+import {
+  clusterPaths,
+  type JoinAnswer,
+  type JoinRequest,
+  joinText,
+  parseToken,
+  type PublicAuthorities,
+} from "#store/cluster/index.ts";
+import { joinAnswerFormat } from "./formats.ts";
+
+const answerWithinMs = 30_000;
+const triesMax = 4;
+const retryMs = 250;
+
+export interface JoinOptions {
+  readonly world: Pick<World, "clock">;
+  /** This is any node of the cluster. */
+  readonly peer: { readonly address: string; readonly port: number };
+  /** The text is the one that `agent token create` has printed. */
+  readonly token: string;
+  /** This node's version of Kubernetes must be compatible with the cluster's. */
+  readonly version: string;
+  readonly keys: JoiningKeys;
+  /** Describes this node. Its address depends on the IP families of the cluster, the primary one first. */
+  readonly describeNode: (families: readonly IpFamily[]) => JoinRequest["node"];
+}
+
+/** The node has not joined. The message says what to do. */
+class JoinError extends Error {
+  override readonly name = "JoinError";
+}
+
+/** The cluster may have admitted the node. The same machine can ask again with the same token. */
+export class UnansweredJoin extends JoinError {}
+
+/** Rejects with `JoinError`. */
+export async function joinCluster(options: JoinOptions): Promise<JoinAnswer> {
+  const { peer, token: text, version } = options;
+  const { clock } = options.world;
+  const { keys, prove } = options.keys;
+  const token = parseToken(text);
+  if (token === undefined) {
+    throw new JoinError('--token is not a join token; print one with "agent token create" on a node of the cluster');
+  }
+  const url = `https://${joinHostPort(peer.address, peer.port)}`;
+  const known = await fetchAuthorities(clock, url);
+  const ca = trustedBy(token.caHash, known);
+  if (ca === "") {
+    throw new JoinError(`${url} belongs to another cluster than the token; check the address, or ask for a new token`);
+  }
+  const request = {
+    token: { id: token.id, secret: token.secret },
+    version,
+    nowMs: clock.now(),
+    node: options.describeNode(known.ipFamilies ?? ["IPv4"]),
+    keys,
+  };
+  return ask(clock, url, {
+    method: "POST",
+    body: JSON.stringify({ ...request, proof: prove(joinText(request)) } satisfies JoinRequest),
+    headers: { "content-type": "application/json" },
+    tls: { ca, serverName: "kubernetes" },
+  });
+}
+
+/** TLS cannot be verified yet. The caller compares the certificates with the hash in the token. */
+async function fetchAuthorities(clock: Clock, url: string): Promise<PublicAuthorities> {
+  const response = await send(clock, url, `${clusterPaths.ca}?format=json`, { tls: { rejectUnauthorized: false } });
+  const answer = (await response.json().catch(() => undefined)) as PublicAuthorities | undefined;
+  if (!response.ok || answer?.authorities?.ca === undefined || !Array.isArray(answer.successions)) {
+    throw new JoinError(`${url} is no node of a kubun cluster (it answered ${response.status}); check the address`);
+  }
+  return answer;
+}
+
+/** The authority with this hash, and its successors; empty when there is none. */
+function trustedBy(hash: string, { authorities, successions }: PublicAuthorities): string {
+  const all = [...splitPem(authorities.ca!.trusted), ...successions.map(({ before }) => before)];
+  const named = all.find((pem) => fingerprintOf(pem) === hash);
+  return named === undefined ? "" : followSuccessions(named, successions);
+}
+
+type Init = Omit<BunFetchRequestInit, "tls"> & { readonly tls: Record<string, unknown> };
+
+async function ask(clock: Clock, url: string, init: Init): Promise<JoinAnswer> {
+  const response = await send(clock, url, clusterPaths.join, init).catch((error: Error) => {
+    throw new UnansweredJoin(error.message, { cause: error });
+  });
+  if (!response.ok) {
+    const status = (await response.json().catch(() => ({}))) as { readonly message?: string };
+    throw new JoinError(`the cluster refuses this node: ${status.message ?? `${url} answered ${response.status}`}`);
+  }
+  try {
+    return joinAnswerFormat.unpack(new Uint8Array(await response.arrayBuffer()));
+  } catch (cause) {
+    throw new JoinError(`${url} cannot be understood: ${(cause as Error).message}; use the same version`, { cause });
+  }
+}
+
+/** A server that is starting may drop a connection. Every request here can be repeated. */
+async function send(clock: Clock, url: string, path: string, init: Init): Promise<Response> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await fetch(url + path, { ...init, signal: AbortSignal.timeout(answerWithinMs) } as BunFetchRequestInit);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ECONNRESET" && tries < triesMax) {
+        await sleep(clock, tries * retryMs);
+        continue;
+      }
+      const hint = "is it up, and is the port open?";
+      throw new JoinError(`${url} cannot be reached (${(error as Error).message}); ${hint}`, { cause: error });
+    }
+  }
+}

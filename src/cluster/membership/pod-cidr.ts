@@ -1,0 +1,44 @@
+/** A node that has joined needs a range of addresses for its pods before its kubelet can start. */
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import { isReason } from "#api/index.ts";
+import type { Node, Taint } from "#api/types/core.v1.ts";
+import { sleep, type World } from "#lib/base/index.ts";
+
+export interface NewNode {
+  readonly nodeName: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly taints: readonly Taint[];
+}
+
+const pollMs = 50;
+
+/** Creates the Node object, and waits until it has its ranges of pod addresses. Resolves with them, joined by a comma. */
+export async function requestPodCidr(
+  world: Pick<World, "clock">,
+  client: Client,
+  { nodeName, labels, taints }: NewNode,
+): Promise<string> {
+  // Keeps pods away until the kubelet reports that the node is ready.
+  const notReady: Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
+  const fresh: Node = { metadata: { name: nodeName, labels }, spec: { taints: [...taints, notReady] } };
+  for (;;) {
+    const node = await findOrCreateNode(client, fresh);
+    if (node.spec?.podCIDR) return node.spec.podCIDRs?.join() ?? node.spec.podCIDR;
+    await sleep(world.clock, pollMs);
+  }
+}
+
+async function findOrCreateNode(client: Client, fresh: Node): Promise<Node> {
+  const name = fresh.metadata.name!;
+  try {
+    return await client.get(resourceReferences.nodes, { name });
+  } catch (error) {
+    if (!isReason(error, "NotFound")) throw error;
+  }
+  try {
+    return await client.create(resourceReferences.nodes, fresh);
+  } catch (error) {
+    if (!isReason(error, "AlreadyExists")) throw error;
+    return client.get(resourceReferences.nodes, { name });
+  }
+}

@@ -1,0 +1,74 @@
+/** A worker has no replica of the store. It asks a server what concerns it: the other servers, its role, upgrades. */
+import type { Client } from "#api/client/index.ts";
+import { isReason } from "#api/index.ts";
+import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { clusterPaths, type Promotion, type ServerAddress, type ServerList } from "#store/cluster/index.ts";
+import { promotionFormat } from "./formats.ts";
+
+export interface ServerListOptions {
+  readonly world: Pick<World, "clock" | "log">;
+  readonly nodeName: string;
+  /** The client acts as this node. */
+  readonly client: Client;
+  /** Receives the servers after each answer, also when they are unchanged. */
+  readonly onServers: (servers: readonly ServerAddress[]) => void;
+  readonly onUpgrade: () => void;
+  /** Is called once, when the leader has made this node a server. The follower stops afterwards. */
+  readonly onPromoted: (promotion: Promotion) => void;
+}
+
+const periodMs = 10_000;
+const removal = 'this node was removed from the cluster; run "agent reset", then let it join again';
+
+export class ServerListFollower {
+  readonly #options: ServerListOptions;
+  readonly #cancel: Cancel;
+  #state: "member" | "removed" | "stopped" = "member";
+
+  constructor(options: ServerListOptions) {
+    this.#options = options;
+    this.#cancel = repeat(options.world.clock, periodMs, () => this.#ask());
+  }
+
+  /** Says what to do while the servers refuse this node. */
+  get problem(): string | undefined {
+    return this.#state === "removed" ? removal : undefined;
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#cancel();
+  }
+
+  async #ask(): Promise<void> {
+    const { client, nodeName, onServers, onUpgrade } = this.#options;
+    try {
+      const response = await client.raw(clusterPaths.servers);
+      const { servers, role, isUpgrading } = (await response.json()) as ServerList;
+      if (this.#state === "stopped") return;
+      this.#state = "member";
+      // Without this filter, a worker that was made a server would forward connections to itself.
+      onServers(servers.filter(({ name }) => name !== nodeName));
+      if (isUpgrading) onUpgrade();
+      if (role === "server") await this.#becomeServer();
+    } catch (error) {
+      this.#report(error);
+    }
+  }
+
+  #report(error: unknown): void {
+    const { log } = this.#options.world;
+    if (this.#state === "stopped") return;
+    if (!isReason(error, "Unauthorized")) return log.debug("the list of servers was not renewed", { error });
+    if (this.#state === "member") log.error(removal);
+    this.#state = "removed";
+  }
+
+  async #becomeServer(): Promise<void> {
+    const { world, client, onPromoted } = this.#options;
+    const answer = await client.raw(clusterPaths.promotion, { method: "POST" });
+    onPromoted(promotionFormat.unpack(new Uint8Array(await answer.arrayBuffer())));
+    world.log.info("this node becomes a server");
+    this.stop();
+  }
+}

@@ -1,0 +1,117 @@
+/** Programs of kubun as files: their checksums, their transfer in pieces, and what they say about themselves. */
+import { constants, existsSync, statSync } from "node:fs";
+import { appendFile, chmod, copyFile, mkdir, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { kubernetesRelease } from "#api/index.ts";
+import { errorMessage, formatConflicts, formats, type FormatTable } from "#lib/base/index.ts";
+import { type Binary, ChecksumError } from "./records.ts";
+
+/** Below the limit for the body of a request. */
+export const pieceBytes = 2 * 1024 * 1024;
+
+export async function sha256OfFile(path: string): Promise<string> {
+  const hasher = new Bun.CryptoHasher("sha256");
+  const buffer = new Uint8Array(pieceBytes);
+  await using file = await open(path);
+  for (;;) {
+    const { bytesRead } = await file.read(buffer);
+    if (bytesRead === 0) return hasher.digest("hex");
+    hasher.update(buffer.subarray(0, bytesRead));
+  }
+}
+
+export const readPiece = (path: string, offset: number): Promise<Uint8Array<ArrayBuffer>> =>
+  Bun.file(path)
+    .slice(offset, offset + pieceBytes)
+    .bytes();
+
+/** How much of the file `path` has arrived. It has this name only when it is complete and its checksum is right. */
+export const receivedBytes = (path: string): number =>
+  statSync(existsSync(path) ? path : `${path}.part`, { throwIfNoEntry: false })?.size ?? 0;
+
+/** Appends a piece. After the last one it throws ChecksumError, and begins anew, if the file is not `binary`. */
+export async function receivePiece(path: string, piece: Uint8Array, binary: Omit<Binary, "architecture">) {
+  const partial = `${path}.part`;
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await appendFile(partial, piece, { mode: 0o600 });
+  if (statSync(partial).size < binary.sizeBytes) return;
+  if ((await sha256OfFile(partial)) === binary.sha256) return rename(partial, path);
+  await rm(partial);
+  throw new ChecksumError(`the file does not have the checksum ${binary.sha256}`);
+}
+
+/** `to` is durable and executable, or as it was. A process that runs the former `to` is not disturbed. */
+export async function copyProgram(from: string, to: string): Promise<void> {
+  const partial = `${to}.part`;
+  try {
+    await copyFile(from, partial, constants.COPYFILE_FICLONE);
+    await chmod(partial, 0o755);
+    await sync(partial);
+    await replaceDurably(partial, to);
+  } finally {
+    await rm(partial, { force: true });
+  }
+}
+
+export async function replaceDurably(from: string, to: string): Promise<void> {
+  await rename(from, to);
+  await sync(dirname(to));
+}
+
+async function sync(path: string): Promise<void> {
+  await using file = await open(path);
+  await file.sync();
+}
+
+/** By `e_machine` of the ELF header. */
+const machines: Readonly<Record<number, string>> = { 62: "amd64", 183: "arm64" };
+
+/** Undefined if the file is no Linux program for a processor that kubun supports. */
+export async function architectureOfFile(path: string): Promise<string | undefined> {
+  const header = Buffer.from(await Bun.file(path).slice(0, 20).arrayBuffer());
+  const isElf = header.length === 20 && header.toString("latin1", 0, 4) === "\x7fELF";
+  return isElf ? machines[header.readUInt16LE(18)] : undefined;
+}
+
+/** The output of `agent version -o json`. */
+export interface ProgramVersion {
+  readonly kubun: string;
+  readonly kubernetes: string;
+  readonly commit: string;
+  readonly formats?: FormatTable;
+}
+
+/** Runs the program. Rejects with a sentence that says why it cannot take over from this one. */
+export async function examineProgram(path: string): Promise<ProgramVersion> {
+  const version = await askVersion(path).catch((error: unknown) => {
+    throw new Error(`the new program does not run here: ${errorMessage(error)}`, { cause: error });
+  });
+  const obstacle = versionObstacle(version);
+  if (obstacle !== undefined) throw new Error(obstacle);
+  return version;
+}
+
+const answerMsMax = 30_000;
+
+async function askVersion(path: string): Promise<ProgramVersion> {
+  const child = Bun.spawn([path, "version", "-o", "json"], {
+    stderr: "pipe",
+    timeout: answerMsMax,
+    killSignal: "SIGKILL",
+  });
+  const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+  if (child.signalCode === "SIGKILL") throw new Error(`it was killed, or gave no answer in ${answerMsMax / 1000} s`);
+  if (code !== 0) throw new Error(`${child.signalCode ?? `exit code ${code}`} ${errors.slice(0, 200)}`.trim());
+  if (!/^\{\s*"kubun":/.test(output)) throw new Error("it is not kubun");
+  return JSON.parse(output) as ProgramVersion;
+}
+
+export function versionObstacle({ kubun, kubernetes, formats: next }: ProgramVersion): string | undefined {
+  if (next === undefined) return `kubun ${kubun} is too old for "agent upgrade"; install it with "agent install"`;
+  const advice = "go through the releases in between";
+  if (Math.abs(Number(kubernetes.split(".")[1]) - kubernetesRelease.minor) > 1) {
+    return `Kubernetes ${kubernetes} is more than one minor version away; ${advice}`;
+  }
+  const conflicts = formatConflicts({ old: formats, next });
+  return conflicts.length === 0 ? undefined : `${conflicts.join(", and ")}; ${advice}`;
+}

@@ -1,0 +1,14 @@
+export { type ObservedNode, observeNodes } from "./nodes.ts";
+export { leadUpgrades, OnDemand, watchUpgrade } from "./on-demand.ts";
+export { inUpgradeOrder, namesOf, orderFor, rollBack } from "./plan.ts";
+export {
+  type Binary,
+  ChecksumError,
+  isUnderWay,
+  type NodeReport,
+  readUpgrade,
+  replaceUpgrade,
+  reportRange,
+  type Upgrade,
+  type UpgradeRequest,
+} from "./records.ts";

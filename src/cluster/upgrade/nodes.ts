@@ -1,0 +1,55 @@
+/** The nodes of the cluster as an upgrade sees them: their role, their health, and their reports. */
+import { type Client, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import { type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import type { Member } from "#store/member/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+import type { UpgradeNode } from "./plan.ts";
+import { readReports, type Upgrade } from "./records.ts";
+
+export interface ObservedNode extends UpgradeNode {
+  /** Both are absent for a node without a kubelet. */
+  readonly architecture?: string | undefined;
+  readonly version?: string | undefined;
+}
+
+export interface NodeSources {
+  readonly storage: Storage;
+  readonly member: Member | undefined;
+  /** May list Nodes. */
+  readonly client: Client;
+}
+
+/** A busy replica is always some entries behind. */
+const behindMax = 1_000;
+
+export async function observeNodes(sources: NodeSources, upgrade?: Upgrade): Promise<readonly ObservedNode[]> {
+  // Read first, so that the health is never older than a report.
+  const reports = upgrade && (await readReports(sources.storage, upgrade.id));
+  const members = await readMemberInfos(sources.storage, sources.member);
+  const { items } = await sources.client.list(resourceReferences.nodes, {});
+  const nodes = new Map(items.map((node) => [node.metadata.name, node]));
+  return members.map((member): ObservedNode => {
+    const { name, role } = member;
+    const node = nodes.get(name);
+    const report = reports?.get(name);
+    const info = node?.status?.nodeInfo;
+    return {
+      name,
+      report,
+      architecture: info?.architecture,
+      version: report?.version ?? info?.kubeletVersion,
+      role: role === "leader" || role === "worker" ? role : "server",
+      trouble: replicaTrouble(member) ?? (node === undefined || isReady(node) ? undefined : "is not ready"),
+    };
+  });
+}
+
+function replicaTrouble({ id, role, isActive, behind = 0 }: MemberInfo): string | undefined {
+  if (id === "" || role === "leader") return undefined;
+  if (isActive !== true) return "does not answer the leader";
+  return behind > behindMax ? "is behind the leader" : undefined;
+}
+
+const isReady = ({ status }: Node): boolean =>
+  status?.conditions?.some((each) => each.type === "Ready" && each.status === "True") === true;

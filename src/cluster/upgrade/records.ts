@@ -1,0 +1,120 @@
+/** An upgrade in the store: one record that the leader moves on, and one report of each node. */
+import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
+import type { Storage } from "#store/mvcc/index.ts";
+
+export const upgradeKey = "/kubun/upgrade/current";
+/** The reports of nodes, by name. */
+export const reportRange = { key: "/kubun/upgrade/nodes/", rangeEnd: "/kubun/upgrade/nodes0" } as const;
+
+export interface Binary {
+  /** As Go names it: `amd64`, `arm64`. */
+  readonly architecture: string;
+  /** In hexadecimal. */
+  readonly sha256: string;
+  readonly sizeBytes: number;
+}
+
+/** The program that a node ran when the upgrade began, or the one that the upgrade brings. */
+export type Side = "old" | "new";
+
+/** What an administrator asks for. */
+export interface UpgradeRequest {
+  readonly binaries: readonly Binary[];
+  /** Nodes that are left out, and whose health does not count. */
+  readonly without: readonly string[];
+  /** The time in which a node must become healthy on another program. */
+  readonly timeoutMs: number;
+  /** How long the whole cluster must then stay healthy before the node keeps the program. */
+  readonly settleMs: number;
+}
+
+/**
+ *     preparing ──► upgrading ──► succeeded
+ *         │             │
+ *         │             └──► rollingBack ──► rolledBack
+ *         └─────────────┴─────────┴────────► failed
+ */
+export type Phase = "preparing" | "upgrading" | "rollingBack" | "succeeded" | "rolledBack" | "failed";
+
+export interface Upgrade extends UpgradeRequest {
+  readonly id: string;
+  readonly user: string;
+  /** RFC 3339. */
+  readonly started: string;
+  readonly phase: Phase;
+  /** The one node that may restart now. It first tries the program, then keeps it. */
+  readonly step?: { readonly node: string; readonly action: "try" | "keep" } | undefined;
+  /** What the upgrade waits for, or how it has ended. */
+  readonly message: string;
+  /** Why it is rolled back. */
+  readonly cause?: string;
+  /** Nodes that the rollback has given up. */
+  readonly lost?: readonly string[];
+}
+
+export interface NodeReport {
+  /** Of the upgrade. */
+  readonly id: string;
+  /** Of the running program, for people. */
+  readonly version: string;
+  /** `both`: the node ran the new program before the upgrade. */
+  readonly runs: Side | "both";
+  /** The program is not installed yet; the former one watches it. */
+  readonly isTrial: boolean;
+  /** The node has the new program, and has found that it can use it. */
+  readonly isPrepared: boolean;
+  /** `wants` of the last order that the node has seen. */
+  readonly wants: Side;
+  /** Why the node cannot prepare, or cannot run what is wanted. */
+  readonly problem?: string | undefined;
+}
+
+/** What a node gets while an upgrade is under way. */
+export interface Order {
+  readonly id: string;
+  readonly binaries: readonly Binary[];
+  readonly wants: Side;
+  readonly action: "wait" | "try" | "keep";
+  /** After this time, a program on trial is stopped. */
+  readonly trialMs: number;
+  /** When to ask again. */
+  readonly againMs: number;
+}
+
+export const isUnderWay = (upgrade: Upgrade | undefined): upgrade is Upgrade =>
+  upgrade !== undefined && ["preparing", "upgrading", "rollingBack"].includes(upgrade.phase);
+
+export const wantedSide = ({ phase }: Upgrade): Side => (phase === "rollingBack" ? "old" : "new");
+
+export interface StoredUpgrade {
+  /** The last one, which may have ended. Undefined: there never was one. */
+  readonly upgrade: Upgrade | undefined;
+  /** 0 without an upgrade. */
+  readonly modRevision: number;
+}
+
+/** `serializable`: from this replica alone. */
+export async function readUpgrade(storage: Storage, serializable = false): Promise<StoredUpgrade> {
+  const [kv] = (await storage.range({ key: upgradeKey, serializable })).kvs;
+  return { upgrade: kv && decodeRecord<Upgrade>(kv), modRevision: kv?.modRevision ?? 0 };
+}
+
+/** A transaction that fails if the record has changed since it was read. */
+export const replaceUpgrade = ({ modRevision }: StoredUpgrade, next: Upgrade) =>
+  ({
+    compare: [{ key: upgradeKey, target: "modRevision", result: "=", value: modRevision }],
+    success: [{ type: "put", key: upgradeKey, value: encodeRecord(next) }],
+    failure: [],
+  }) as const;
+
+/** The reports about the upgrade `id`, by the name of the node. */
+export async function readReports(storage: Storage, id: string): Promise<ReadonlyMap<string, NodeReport>> {
+  const { kvs } = await storage.range(reportRange);
+  const all = kvs.map((kv) => [kv.key.slice(reportRange.key.length), decodeRecord<NodeReport>(kv)] as const);
+  return new Map(all.filter(([, report]) => report.id === id));
+}
+
+/** A file does not have the checksum of its `Binary`. */
+export class ChecksumError extends Error {
+  override readonly name = "ChecksumError";
+}

@@ -1,0 +1,43 @@
+/** What a node knows of an upgrade, in `<data-dir>/upgrade`. The old and the new program both read and write it. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { formats, refuseNewerFormat } from "#lib/base/index.ts";
+import { writePrivate } from "#lib/base/io.ts";
+import type { Side } from "./records.ts";
+
+export interface UpgradeState {
+  readonly id: string;
+  /** The path of the node's program, which the upgrade replaces. */
+  readonly program: string;
+  /** Checksums. They are equal if the node needs no upgrade, or if there is no new program for it. */
+  readonly sha256: Readonly<Record<Side, string>>;
+  readonly isPrepared: boolean;
+  /** Why the node cannot run a program. Set before each trial, so a program that crashes the machine runs only once. */
+  readonly problems: Readonly<Partial<Record<Side, string>>>;
+  /** The last trial that was begun. `path` is beside `program`. */
+  readonly trial?: { readonly side: Side; readonly path: string; readonly timeMs: number };
+}
+
+/** Programs that an administrator has sent, until their upgrade begins and they move to a folder with its id. */
+export const uploadFolder = (folder: string): string => join(folder, "uploads");
+
+export const statePath = (folder: string): string => join(folder, "state.json");
+
+export const hasState = (folder: string): boolean => existsSync(statePath(folder));
+
+export function readState(folder: string): UpgradeState | undefined {
+  const path = statePath(folder);
+  if (!existsSync(path)) return undefined;
+  const { format, ...state } = JSON.parse(readFileSync(path, "utf8")) as UpgradeState & { readonly format: number };
+  refuseNewerFormat("upgradeState", path, format);
+  return state;
+}
+
+export function writeState(folder: string, state: UpgradeState): void {
+  writePrivate(statePath(folder), JSON.stringify({ format: formats.upgradeState.writes, ...state }));
+}
+
+export const withProblem = (state: UpgradeState, side: Side, problem: string): UpgradeState => ({
+  ...state,
+  problems: { ...state.problems, [side]: problem },
+});

@@ -1,0 +1,27 @@
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { writePrivate } from "#lib/base/io.ts";
+
+/** The keys and certificates of one node, as PEM files. `file` is a name such as `ca.crt`. */
+export interface PkiFolder {
+  /** Messages name this path. */
+  readonly path: string;
+  has(file: string): boolean;
+  /** Throws if the file does not exist. */
+  read(file: string): string;
+  /** Replaces the file atomically. Only its owner can read it. */
+  write(file: string, text: string): void;
+  /** Does nothing if the file does not exist. */
+  remove(file: string): void;
+}
+
+/** Returns the folder at `path` on this machine's disk. The first write makes it. */
+export function openPkiFolder(path: string): PkiFolder {
+  return {
+    path,
+    has: (file) => existsSync(join(path, file)),
+    read: (file) => readFileSync(join(path, file), "utf8"),
+    write: (file, text) => writePrivate(join(path, file), text),
+    remove: (file) => rmSync(join(path, file), { force: true }),
+  };
+}
