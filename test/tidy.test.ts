@@ -8,6 +8,8 @@ import { imports as subpathImports } from "../package.json";
 /** All folders of src, and the folders that each may import besides itself. A row may only name rows above it. */
 const layers: Record<string, readonly string[]> = {
   "lib/base": [],
+  "lib/metrics": ["lib/base"],
+  "lib/cache": ["lib/metrics", "lib/base"],
   "lib/pack": [],
   "lib/tar": [],
   "lib/sites": [],
@@ -16,11 +18,9 @@ const layers: Record<string, readonly string[]> = {
   "lib/websocket": ["lib/base"],
   "lib/router": [],
   "lib/acme": ["lib/base"],
-  "lib/http": ["lib/socket", "lib/base"],
+  "lib/http": ["lib/socket", "lib/cache", "lib/base"],
   "lib/log-file": ["lib/base"],
   "lib/grpc": ["lib/http", "lib/protobuf", "lib/socket", "lib/base"],
-  "lib/cache": ["lib/base"],
-  "lib/metrics": ["lib/cache", "lib/base"],
   "lib/spdy": ["lib/base"],
   "lib/rpc": ["lib/base"],
   "lib/linux": ["lib/base"],

@@ -1,7 +1,8 @@
 /** The API server: its parts joined, its start and its end. `create-parts.ts` builds most of them. */
 import { unauthorized } from "#api/index.ts";
 import { addressAt, cidrsOf, joinHostPort } from "#lib/base/index.ts";
-import { formatCacheMetrics, Registry } from "#lib/metrics/index.ts";
+import { formatCacheMetrics } from "#lib/cache/index.ts";
+import { Registry } from "#lib/metrics/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { type Aggregation, createAggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";

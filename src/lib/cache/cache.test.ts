@@ -1,3 +1,4 @@
+import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { Cache, cacheBytesByName, type CacheOptions, expireCaches, expiryIntervalMs } from "./cache.ts";
 
@@ -53,4 +54,17 @@ test("caches of one name are added up, also after one was cleared", () => {
   second.set("a", 2_000);
   expect(first.bytes).toBeGreaterThan(1_000);
   expect(cacheBytesByName().get("twins")).toBe(first.bytes + second.bytes);
+});
+
+test("a key that is a slice of a long text does not keep that text", () => {
+  const cache = new Cache<string, string>({ name: "test", bytesMax: 100_000, ageMs: 60_000, bytesOf: () => 0 });
+  const heapBytes = () => (Bun.gc(true), heapStats().heapSize);
+  const before = heapBytes();
+  for (let index = 0; index < 100; index++) {
+    const text = Buffer.alloc(1_000_000, `${index} `).toString("latin1");
+    cache.set(text.slice(0, 60), "value");
+    cache.getOrCreate(text.slice(0, 70), (key) => key);
+  }
+  expect(heapBytes() - before).toBeLessThan(20e6);
+  expect(cache.size).toBe(200);
 });

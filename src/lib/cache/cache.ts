@@ -61,16 +61,17 @@ export class Cache<K extends {}, V extends {}> {
 
   /** If `create` throws, nothing is kept. */
   getOrCreate(key: K, create: (key: K) => V): V {
-    let value = this.#entries?.get(key);
-    if (value === undefined) this.set(key, (value = create(key)));
+    const known = this.#entries?.get(key);
+    if (known !== undefined) return known;
+    const ownKey = detached(key);
+    const value = create(ownKey);
+    this.#store(ownKey, value);
     return value;
   }
 
   set(key: K, value: V): void {
-    const entries = (this.#entries ??= this.#createEntries());
-    entries.set(key, value);
-    // The option `max` of lru-cache would allocate room for all entries at once.
-    if (entries.size > (this.#options.entriesMax ?? Infinity)) entries.pop();
+    // For a key that it has, lru-cache keeps the one that it got first.
+    this.#store(this.#entries?.has(key) ? key : detached(key), value);
   }
 
   delete(key: K): void {
@@ -85,6 +86,13 @@ export class Cache<K extends {}, V extends {}> {
   expire(): void {
     this.#entries?.purgeStale();
     if (this.size === 0) this.clear();
+  }
+
+  #store(key: K, value: V): void {
+    const entries = (this.#entries ??= this.#createEntries());
+    entries.set(key, value);
+    // The option `max` of lru-cache would allocate room for all entries at once.
+    if (entries.size > (this.#options.entriesMax ?? Infinity)) entries.pop();
   }
 
   #createEntries(): LRUCache<K, V> {
@@ -102,6 +110,12 @@ export class Cache<K extends {}, V extends {}> {
     });
   }
 }
+
+/**
+ * A slice of a string keeps the whole string in memory, such as the body of a request, and no bound would count that.
+ * The way through JSON makes a copy; slices and concatenations do not.
+ */
+const detached = <K>(key: K): K => (typeof key === "string" ? (JSON.parse(JSON.stringify(key)) as K) : key);
 
 const keyBytes = (key: unknown): number => (typeof key === "string" ? 2 * key.length : 0);
 

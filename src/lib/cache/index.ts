@@ -1,2 +1,3 @@
-export { Cache, cacheBytesByName, expireCaches, expiryIntervalMs } from "./cache.ts";
+export { Cache, expireCaches, expiryIntervalMs } from "./cache.ts";
 export { LoadingCache } from "./loading-cache.ts";
+export { formatCacheMetrics } from "./metrics.ts";

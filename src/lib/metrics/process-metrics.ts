@@ -1,8 +1,6 @@
 /** The metrics that each process has about itself. */
 import type { ProcessUsage } from "#lib/base/index.ts";
-import { cacheBytesByName } from "#lib/cache/index.ts";
 import { Registry } from "./registry.ts";
-import { formatLabels } from "./text-format.ts";
 
 /** The names are those of all of Kubernetes' programs. */
 export function formatProcessMetrics(usage: ProcessUsage): string {
@@ -13,12 +11,5 @@ export function formatProcessMetrics(usage: ProcessUsage): string {
   registry
     .gauge("process_start_time_seconds", "Start of the process, in seconds since 1970")
     .set(usage.startedAtMs / 1000);
-  return registry.format();
-}
-
-export function formatCacheMetrics(): string {
-  const registry = new Registry();
-  const gauge = registry.gauge("kubun_cache_bytes", "Estimated memory of the entries of a cache");
-  for (const [name, bytes] of cacheBytesByName()) gauge.set(bytes, formatLabels({ name }));
   return registry.format();
 }

@@ -3,6 +3,7 @@
  * two programs could read in two ways: bare line feeds, spaces before a colon, and folded lines. Each function throws
  * HttpError. `head.ts` and `upgrade.ts` interpret the fields.
  */
+import { Cache } from "#lib/cache/index.ts";
 import { type Header, HttpError } from "../message.ts";
 
 export interface HeadLimits {
@@ -73,17 +74,20 @@ function linesOf(bytes: Uint8Array): string[] {
 
 // eslint-disable-next-line no-control-regex
 const controls = /[\0-\x08\n-\x1f\x7f]/;
-const names = new Map<string, string>();
-const namesMax = 1_000;
+/** Names in lower case, by their spelling on the wire. Most requests have the same few. */
+const names = new Cache<string, string>({
+  name: "header-names",
+  bytesMax: 256 * 1024,
+  ageMs: 10 * 60_000,
+  bytesOf: (name) => name.length,
+});
 
 /** Returns the name in lower case. Throws if the name is not a token. */
-function nameOf(raw: string): string {
-  const known = names.get(raw);
-  if (known !== undefined) return known;
+const nameOf = (raw: string): string => names.getOrCreate(raw, lowerCaseToken);
+
+function lowerCaseToken(raw: string): string {
   if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(raw)) throw new HttpError(400, "the name of a header is not valid");
-  const name = raw.toLowerCase();
-  if (names.size < namesMax && raw.length < 64) names.set(raw, name);
-  return name;
+  return raw.toLowerCase();
 }
 
 function trimmed(line: string, start: number): string {

@@ -1,7 +1,7 @@
 /** What the kubelet tells about its node, its pods and itself: metrics and the Summary API. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { repeat } from "#lib/base/index.ts";
-import { formatCacheMetrics } from "#lib/metrics/index.ts";
+import { formatCacheMetrics } from "#lib/cache/index.ts";
 import { formatCadvisorMetrics } from "./cadvisor-metrics.ts";
 import { formatKubeletMetrics } from "./kubelet-metrics.ts";
 import type { MeasuredRuntime } from "./measured-runtime.ts";

@@ -1,0 +1,10 @@
+import { formatLabels, Registry } from "#lib/metrics/index.ts";
+import { cacheBytesByName } from "./cache.ts";
+
+/** The caches of this thread, in Prometheus' text format. */
+export function formatCacheMetrics(): string {
+  const registry = new Registry();
+  const gauge = registry.gauge("kubun_cache_bytes", "Estimated memory of the entries of a cache");
+  for (const [name, bytes] of cacheBytesByName()) gauge.set(bytes, formatLabels({ name }));
+  return registry.format();
+}
