@@ -26,9 +26,9 @@ type Row = readonly [glob: string, tier: Tier, environment: Environment, ...down
 /** The first row that matches a file applies. The last row matches every file. Files start in the order of the rows. */
 export const table: readonly Row[] = [
   // End-to-end tests.
-  ["test/e2e/slow-nodes", "full", "alone"],
+  ["test/e2e/{slow-nodes,chaos}", "full", "alone"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker"],
-  ["test/e2e/{faults,chaos,node-loss,upgrade,soak,install}", "full", "binary"],
+  ["test/e2e/{faults,node-loss,upgrade,soak,install}", "full", "binary"],
   ["test/e2e/mixed-versions", "full", "binary", "earlier agents"],
   ["test/e2e/join", "full", "binary", "etcdctl"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
@@ -67,8 +67,9 @@ export const table: readonly Row[] = [
 
   // Long computations.
   ["test/sim/mutations-found", "full", "shared"],
+  ["test/sim/churn", "full", "shared"],
   ["test/{sim/scenarios,integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
-  ["test/{attack/overload,fuzz/time/time}", "full", "shared"],
+  ["test/{attack/overload,fuzz/time/time,fuzz/api}", "full", "shared"],
 
   ["test/integration/install-script", "default", "shared", "curl"],
   ["test/integration/apiserver/*", "default", "shared", "kubectl"],

@@ -62,6 +62,11 @@ export class ClusterLife {
     return this.#world.random;
   }
 
+  /** The fake world keeps all records of the log, which a test of memory must not count. */
+  clearLog(): void {
+    (this.#world.logs as unknown[]).length = 0;
+  }
+
   /** Lets simulated time pass until `work` is settled. */
   during<T>(work: Promise<T>): Promise<T> {
     return passing(this.#world, work);
