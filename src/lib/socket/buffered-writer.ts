@@ -13,7 +13,8 @@ export interface BufferedWriterEvents {
 
 export class BufferedWriter {
   readonly #queue = new ChunkQueue();
-  readonly #writer = new SocketWriter(this.#queue);
+  /** A peer that takes no more bytes may have sent some that are still unread, so only the writing stops. */
+  readonly #writer: SocketWriter = new SocketWriter(this.#queue, { onRefused: () => this.closed() });
   readonly #events: BufferedWriterEvents;
   #emptied: PromiseWithResolvers<void> | undefined;
 
@@ -22,6 +23,7 @@ export class BufferedWriter {
     this.#writer.open(socket);
   }
 
+  /** The socket is closed, or it has refused a write. */
   get isClosed(): boolean {
     return this.#writer.isClosed;
   }

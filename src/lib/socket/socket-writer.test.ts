@@ -80,9 +80,16 @@ test("several changes cause one flush, and a closed socket is left alone", () =>
 });
 
 test("a socket that refuses a write is terminated", () => {
-  const socket = fakeSocket(-1);
-  new BufferedWriter(socket).write(bytes("a"));
+  const { socket, writer } = start("a", -1);
+  writer.flush();
   expect(socket.calls).toEqual(["terminate"]);
+});
+
+test("after a refused write, a buffered writer leaves the socket open for its unread input", () => {
+  const socket = fakeSocket(-1);
+  const writer = new BufferedWriter(socket);
+  writer.write(bytes("a"));
+  expect([socket.calls, writer.isClosed, writer.queuedBytes]).toEqual([[], true, 0]);
 });
 
 test("a buffered writer copies what has to wait, and says when it is full and drained", async () => {

@@ -28,6 +28,8 @@ export interface SocketWriterOptions {
   readonly lingerMs?: number;
   /** The writer calls this whenever the socket has got all the bytes that it takes for now. */
   readonly onFlushed?: (() => void) | undefined;
+  /** The socket has refused a write. By default the writer terminates the socket, which drops its unread input. */
+  readonly onRefused?: () => void;
 }
 
 export class SocketWriter {
@@ -36,16 +38,18 @@ export class SocketWriter {
   readonly #source: OutputSource;
   readonly #lingerMs: number | undefined;
   readonly #onFlushed: (() => void) | undefined;
+  readonly #onRefused: (() => void) | undefined;
   #socket: WritableSocket | undefined;
   #state: "waiting" | "writable" | "blocked" | "ending" | "closed" = "waiting";
   #isScheduled = false;
   #isPaused = false;
   #lingerTimer: Timer | undefined;
 
-  constructor(source: OutputSource, { lingerMs, onFlushed }: SocketWriterOptions = {}) {
+  constructor(source: OutputSource, { lingerMs, onFlushed, onRefused }: SocketWriterOptions = {}) {
     this.#source = source;
     this.#lingerMs = lingerMs;
     this.#onFlushed = onFlushed;
+    this.#onRefused = onRefused;
   }
 
   /** The kernel has not taken all of the last write. */
@@ -91,7 +95,7 @@ export class SocketWriter {
       if (output.length === 0) break;
       const written = socket.write(output);
       // The connection is closed, which Bun does not always report by an event.
-      if (written < 0) return socket.terminate();
+      if (written < 0) return this.#onRefused ? this.#onRefused() : socket.terminate();
       if (written < output.length && this.#state === "writable") this.#state = "blocked";
       this.writtenBytes += written;
       source.sent(written);
