@@ -45,6 +45,18 @@ test("entries that are not used leave at their age without being read, and entri
   expect(cache.bytes).toBe(0);
 });
 
+test("the key that was read last shows each change", () => {
+  const cache = newCache();
+  const changes = [() => cache.set("a", 2), () => cache.delete("a"), () => cache.clear(), () => cache.set("b", 9_850)];
+  const seen = changes.map((change) => {
+    cache.set("a", 1);
+    cache.get("a");
+    change();
+    return cache.get("a");
+  });
+  expect(seen).toEqual([2, undefined, undefined, undefined]);
+});
+
 test("caches of one name are added up, also after one was cleared", () => {
   const first = newCache({ name: "twins" });
   const second = newCache({ name: "twins" });

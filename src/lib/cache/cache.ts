@@ -37,6 +37,12 @@ export class Cache<K extends {}, V extends {}> {
   /** Undefined while the cache is empty, because the arrays of an LRUCache never shrink. */
   #entries: LRUCache<K, V> | undefined;
   #isRegistered = false;
+  /**
+   * The last hit, because callers such as the scheduler ask for one key many times in a row. Each change forgets it, and
+   * so does each interval, so that its entry is always the most recently used one and has the right age.
+   */
+  #lastKey: K | undefined;
+  #lastValue: V | undefined;
 
   constructor(options: CacheOptions<K, V>) {
     this.#options = options;
@@ -56,12 +62,18 @@ export class Cache<K extends {}, V extends {}> {
   }
 
   get(key: K): V | undefined {
-    return this.#entries?.get(key);
+    if (key === this.#lastKey) return this.#lastValue;
+    const value = this.#entries?.get(key);
+    if (value !== undefined) {
+      this.#lastKey = key;
+      this.#lastValue = value;
+    }
+    return value;
   }
 
   /** If `create` throws, nothing is kept. */
   getOrCreate(key: K, create: (key: K) => V): V {
-    const known = this.#entries?.get(key);
+    const known = this.get(key);
     if (known !== undefined) return known;
     const ownKey = detached(key);
     const value = create(ownKey);
@@ -75,24 +87,33 @@ export class Cache<K extends {}, V extends {}> {
   }
 
   delete(key: K): void {
+    this.#forgetLast();
     this.#entries?.delete(key);
   }
 
   clear(): void {
+    this.#forgetLast();
     this.#entries = undefined;
   }
 
   /** Removes the entries that have reached their age. `expireCaches` calls it. */
   expire(): void {
+    this.#forgetLast();
     this.#entries?.purgeStale();
     if (this.size === 0) this.clear();
   }
 
   #store(key: K, value: V): void {
+    this.#forgetLast();
     const entries = (this.#entries ??= this.#createEntries());
     entries.set(key, value);
     // The option `max` of lru-cache would allocate room for all entries at once.
     if (entries.size > (this.#options.entriesMax ?? Infinity)) entries.pop();
+  }
+
+  #forgetLast(): void {
+    this.#lastKey = undefined;
+    this.#lastValue = undefined;
   }
 
   #createEntries(): LRUCache<K, V> {
