@@ -86,7 +86,6 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "commit entries of past terms by counting",
-    isFoundEarly: true,
     edits: [
       edit("src/store/raft/leader.ts", "state.log.term(index) !== state.term || !", "!"),
       // Otherwise the first entry of the term is sent together with earlier ones, and there is no moment at which only
