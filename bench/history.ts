@@ -67,7 +67,7 @@ async function measure(keepsHistory: boolean): Promise<Round> {
   const open = () => openArchive({ path, cluster: "bench", limits }, () => {});
   const history = keepsHistory ? new HistoryRecorder({ world, storage: member.storage, open }) : undefined;
   await history?.start();
-  const api = await startServer({ world, storage: member.storage, ...(history ? { past: history } : {}) });
+  const api = await startServer({ world, storage: member.storage, ...(history ? { history } : {}) });
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
   const bytesNow = async (): Promise<number> => {
     await history?.resolve({ revision: member.storage.revision });

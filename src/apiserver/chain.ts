@@ -1,6 +1,6 @@
-/** The links that every request passes, outermost first. */
+/** The middlewares that every request passes, outermost first. */
 import { acceptsLocalObjects, ApiError, badRequest, internalError, tooManyRequests, unauthorized } from "#api/index.ts";
-import type { AuditLinks } from "./audit/links.ts";
+import type { AuditMiddleware } from "./audit/middleware.ts";
 import { setAuthenticated } from "./authenticated-requests.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import { impersonate } from "./authn/impersonation.ts";
@@ -20,13 +20,13 @@ import { isLongRunning, isTrue, requestInfo, type RequestInfo, type ResourceRequ
 import type { Limits } from "./limits.ts";
 import { serveSites, type Sites } from "./sites.ts";
 
-export type Link = (context: RequestContext, next: Handler) => Promise<Response>;
+export type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
 
 export interface ChainOptions {
   readonly world: World;
   readonly limits: Limits;
   readonly metrics: Metrics;
-  readonly audit: AuditLinks;
+  readonly audit: AuditMiddleware;
   readonly sites: Sites;
   readonly credentials: Credentials;
   readonly isAccepted: IsAccepted;
@@ -38,7 +38,7 @@ export interface ChainOptions {
   readonly isOpen: () => boolean;
 }
 
-export function chain(options: ChainOptions): readonly Link[] {
+export function chain(options: ChainOptions): readonly Middleware[] {
   return [
     setHeaders,
     answerErrors(options.world.log, options.metrics),
@@ -58,8 +58,8 @@ export function chain(options: ChainOptions): readonly Link[] {
   ];
 }
 
-/** The links for an item of a batch. The batch itself has passed authentication and flow control. */
-export function itemChain({ world, metrics, audit, authorizer }: ChainOptions): readonly Link[] {
+/** The middlewares for an item of a batch. The batch itself has passed authentication and flow control. */
+export function itemChain({ world, metrics, audit, authorizer }: ChainOptions): readonly Middleware[] {
   return [
     answerErrors(world.log, metrics),
     countRequest(world, metrics),
@@ -69,8 +69,8 @@ export function itemChain({ world, metrics, audit, authorizer }: ChainOptions): 
   ];
 }
 
-/** The links for a request whose client certificate is not valid. */
-export function refusalChain({ world, metrics, audit }: ChainOptions): readonly Link[] {
+/** The middlewares for a request whose client certificate is not valid. */
+export function refusalChain({ world, metrics, audit }: ChainOptions): readonly Middleware[] {
   return [
     setHeaders,
     answerErrors(world.log, metrics),
@@ -80,13 +80,13 @@ export function refusalChain({ world, metrics, audit }: ChainOptions): readonly 
   ];
 }
 
-export function compose(links: readonly Link[], handler: Handler): Handler {
-  return links.reduceRight<Handler>((next, link) => (context) => link(context, next), handler);
+export function compose(middlewares: readonly Middleware[], handler: Handler): Handler {
+  return middlewares.reduceRight<Handler>((next, middleware) => (context) => middleware(context, next), handler);
 }
 
 /** Turns errors into Statuses. An error without a Status is logged and becomes InternalError. */
 const answerErrors =
-  (log: Logger, metrics: Metrics): Link =>
+  (log: Logger, metrics: Metrics): Middleware =>
   async (context, next) => {
     try {
       return await next(context);
@@ -106,7 +106,7 @@ const answerErrors =
     }
   };
 
-const setHeaders: Link = async (context, next) => {
+const setHeaders: Middleware = async (context, next) => {
   const response = await next(context);
   response.headers.set("audit-id", context.id);
   if (!response.headers.has("cache-control")) response.headers.set("cache-control", "no-cache, private");
@@ -123,7 +123,7 @@ function quoted(text: string): string {
 
 /** For clients that accept gzip: compresses large responses, and watches that begin with all objects. */
 const compressLarge =
-  (limits: Limits): Link =>
+  (limits: Limits): Middleware =>
   async (context, next) => {
     const response = await next(context);
     const isLarge = Number(response.headers.get("content-length") ?? "0") >= limits.gzipBytesMin;
@@ -151,7 +151,7 @@ function acceptsGzip(header: string | null): boolean {
 }
 
 const countRequest =
-  (world: World, metrics: Metrics): Link =>
+  (world: World, metrics: Metrics): Middleware =>
   async (context, next) => {
     const start = world.clock.monotonicMs();
     const done = metrics.requestStarted();
@@ -169,7 +169,7 @@ const countRequest =
   };
 
 const refuseWhenClosing =
-  (isOpen: () => boolean): Link =>
+  (isOpen: () => boolean): Middleware =>
   (context, next) => {
     // Health checks still work: they report that the server is shutting down.
     if (!isOpen() && !isProbe(context.url.pathname)) throw tooManyRequests("the server is shutting down", 1);
@@ -179,12 +179,12 @@ const refuseWhenClosing =
 const isProbe = (path: string): boolean => /^\/(healthz|livez|readyz)/.test(path);
 
 const limitTime =
-  (limit: TimeLimit): Link =>
+  (limit: TimeLimit): Middleware =>
   async (context, next) => {
     if (isLongRunning(context.info)) return next(context);
     const { promise, reject } = Promise.withResolvers<never>();
     const cancel = limit(reject, wishedTimeoutMs(context.url));
-    // A link can throw synchronously, so `next` must be called inside of `try`.
+    // A middleware can throw synchronously, so `next` must be called inside of `try`.
     try {
       return await Promise.race([next(context), promise]);
     } finally {
@@ -198,7 +198,7 @@ const limitTime =
  * since writing the response also blocks the thread.
  */
 const takeSeat =
-  ({ flowControl, countOf, world: { clock } }: ChainOptions): Link =>
+  ({ flowControl, countOf, world: { clock } }: ChainOptions): Middleware =>
   async (context, next) => {
     const { info, user } = context;
     const resource = info.type === "resource" ? info : undefined;
@@ -231,7 +231,7 @@ const takeSeat =
  * Requests that arrive together are served in several turns of the event loop. Health checks never wait, nor do clients
  * in this process.
  */
-const spreadOverTurns: Link = (context, next) => {
+const spreadOverTurns: Middleware = (context, next) => {
   const isWaiting = context.info.type === "resource" && !acceptsLocalObjects(context.request);
   const waiting = isWaiting ? context.eventLoop.begin() : undefined;
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
@@ -247,7 +247,7 @@ function flowOf({ group, resource, subresource, namespace }: Extract<RequestInfo
   return { group, resource: subresource === "" ? resource : `${resource}/${subresource}`, namespace };
 }
 
-const readRequestInfo: Link = (context, next) => {
+const readRequestInfo: Middleware = (context, next) => {
   const info = requestInfo(context.request.method, context.url);
   if (info === undefined) throw badRequest("the path of the request is not valid");
   context.info = info;
@@ -255,7 +255,7 @@ const readRequestInfo: Link = (context, next) => {
 };
 
 const authenticateRequest =
-  ({ credentials, isAccepted }: ChainOptions): Link =>
+  ({ credentials, isAccepted }: ChainOptions): Middleware =>
   async (context, next) => {
     const user = authenticate(credentials, context);
     context.user = user instanceof Promise ? await user : user;
@@ -266,7 +266,7 @@ const authenticateRequest =
   };
 
 const impersonateUser =
-  (authorizer: Authorizer): Link =>
+  (authorizer: Authorizer): Middleware =>
   async (context, next) => {
     const user = impersonate(context.request.headers, context.user, authorizer);
     context.user = user instanceof Promise ? await user : user;
@@ -274,7 +274,7 @@ const impersonateUser =
   };
 
 const authorizeRequest =
-  (authorizer: Authorizer): Link =>
+  (authorizer: Authorizer): Middleware =>
   async (context, next) => {
     for (const attributes of requiredAttributes(context.info, context.url)) {
       const deciding = authorizer.authorize(context.user, attributes);

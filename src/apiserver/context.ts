@@ -1,4 +1,4 @@
-/** One request, and what the links of the chain and the handlers find out about it. */
+/** One request, and what the middlewares of the chain and the handlers find out about it. */
 import { concatBytes, type World } from "#lib/base/index.ts";
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
@@ -21,7 +21,7 @@ export interface RequestContext {
   readonly connectionUser: CertificateUser | undefined;
   /** Of a caller that may write only while it leads. */
   readonly leaderKey: LeaderKey | undefined;
-  /** Set by the chain: first `info`, then `user`. Later links can rely on them. */
+  /** Set by the chain: first `info`, then `user`. Later middleware can rely on them. */
   info: RequestInfo;
   user: UserInfo;
   /** The user before impersonation. Undefined until the request is authenticated. */

@@ -51,7 +51,7 @@ import { EventLoop } from "./event-loop.ts";
 const defaultTolerationSeconds = 5;
 
 export function createParts(options: ApiServerOptions): ServerParts {
-  const { storage, past, kubelet, transport = httpTransport } = options;
+  const { storage, history, kubelet, transport = httpTransport } = options;
   const world = { ...options.world, log: options.world.log.with({ component: "apiserver" }) };
   const limits = { ...defaultLimits, ...options.limits };
   const versions = new Versions([...options.resources.map(withServerRules), ...unstoredResources.map(definitionOf)]);
@@ -131,7 +131,7 @@ export function createParts(options: ApiServerOptions): ServerParts {
   return {
     world,
     storage,
-    past,
+    history,
     limits,
     versions,
     cache,

@@ -1,7 +1,7 @@
 /** What an API server is built from. */
 import type { ResourceDefinition } from "#api/index.ts";
 import type { Cidr, World } from "#lib/base/index.ts";
-import type { Past, Storage } from "#store/mvcc/index.ts";
+import type { History, Storage } from "#store/mvcc/index.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import type { AdmissionSettings } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
@@ -27,7 +27,7 @@ export interface ApiServerOptions {
   /** Decrypts what it reads: see `encryption/`. */
   readonly storage: Storage;
   /** Earlier versions of objects, for reads with `?at=`. */
-  readonly past?: Past;
+  readonly history?: History;
   /** All kinds, in discovery order. Of several versions, the first definition is the storage version. */
   readonly resources: readonly ResourceDefinition[];
   readonly serviceAccounts: ServiceAccountKeys;

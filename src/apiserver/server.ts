@@ -7,7 +7,7 @@ import type { LeaderKey } from "#store/mvcc/index.ts";
 import { type Aggregation, createAggregation } from "./aggregation/index.ts";
 import { aggregatedOpenApi } from "./aggregation/openapi.ts";
 import { noteResponse } from "./audit/bodies.ts";
-import { auditLinks } from "./audit/links.ts";
+import { auditMiddleware } from "./audit/middleware.ts";
 import { moveTokenToHeader } from "./authn/websocket-token.ts";
 import { bootstrapPolicy } from "./authz/bootstrap-policy.ts";
 import { bootstrap, type BootstrapOptions, publishEndpoints } from "./bootstrap/bootstrap.ts";
@@ -163,7 +163,7 @@ function createHandlers(
     countOf: ({ group, resource }: { readonly group: string; readonly resource: string }) =>
       objects.resource({ group, resource })?.size ?? 0,
     isOpen: () => state.isOpen,
-    audit: auditLinks(audit, world.clock),
+    audit: auditMiddleware(audit, world.clock),
   };
   const respondToItem = compose(itemChain(chainOptions), respond);
   const limit = timeLimit(world.clock, limits);

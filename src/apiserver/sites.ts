@@ -1,4 +1,4 @@
-/** The link that answers requests for static sites. Sites hold no data of the cluster, so they need no credentials. */
+/** The middleware that answers requests for static sites. Sites hold no data of the cluster, so they need no credentials. */
 import type { ServeSite } from "#lib/sites/io.ts";
 import type { Handler, RequestContext } from "./context.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { NodePool } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { membersOf, type Outcome } from "#control/autoscaler/facts.ts";
+import { poolMachinesOf, type Outcome } from "#control/autoscaler/facts.ts";
 import { nodeFor, planScaling, type ScalingPlan, statusAfter } from "#control/autoscaler/plan.ts";
 import { mulberry32 } from "#lib/base/index.ts";
 import { factsOf, node, pod, pool, startMs, whatIfOf } from "./objects.ts";
@@ -146,7 +146,7 @@ class Day {
       if (to === "Gone") this.#nodes.delete(machine.name);
       if (to === "Deleting" && this.#podsOn(machine.name).length > 0) this.report.violations.brokenBudgets++;
     }
-    for (const { pool: own, machine } of membersOf(this.#pools)) {
+    for (const { pool: own, machine } of poolMachinesOf(this.#pools)) {
       const known = this.#nodes.get(machine.name);
       if (known) this.#nodes.set(machine.name, nodeFor(own, machine, known));
       if (machine.state !== "Deleting") continue;
@@ -170,7 +170,7 @@ class Day {
 
   #check(): void {
     const { report } = this;
-    const members = membersOf(this.#pools);
+    const poolMachines = poolMachinesOf(this.#pools);
     const nowMs = startMs + this.seconds * 1000;
     report.nodesMax = Math.max(report.nodesMax, this.#nodes.size);
     const canGrow = this.#pools.some(
@@ -180,11 +180,11 @@ class Day {
       (sum, { spec }) => sum + cpuOf(spec!.containers[0]!.resources!.requests!["cpu"]!),
       0,
     );
-    const comingCpu = 4 * members.filter(({ machine }) => machine.state === "Starting").length;
+    const comingCpu = 4 * poolMachines.filter(({ machine }) => machine.state === "Starting").length;
     const old = this.#pending().filter(({ metadata }) => !this.#replacements.has(metadata.name!));
     if (canGrow && this.#replacements.size === 0 && neededCpu > comingCpu)
       report.violations.pendingTooLong += old.length;
-    for (const { pool: own, machine } of members) {
+    for (const { pool: own, machine } of poolMachines) {
       const isEmpty = this.#nodes.has(machine.name) && this.#podsOn(machine.name).length === 0;
       const isSpare =
         machine.state !== "Deleting" && own.status!.nodes! > own.spec.minNodes && machine.state !== "Starting";

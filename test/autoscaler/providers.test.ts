@@ -21,7 +21,10 @@ function start(provider: NodePoolSpec["provider"], script = "") {
     folder,
     program,
     ...createProviders({ folder, server: "192.0.2.1:6443", agentCommand: [] }),
-    member: { pool: pool("p", { provider, taints: [{ key: "gpu", effect: "NoSchedule" }] }), machine: machine("m") },
+    poolMachine: {
+      pool: pool("p", { provider, taints: [{ key: "gpu", effect: "NoSchedule" }] }),
+      machine: machine("m"),
+    },
     read: (name: string) => readFileSync(join(folder, name), "utf8"),
   };
 }
@@ -29,15 +32,15 @@ function start(provider: NodePoolSpec["provider"], script = "") {
 test("a command gets the token in its environment, and its last words are the error", async () => {
   const script = `[ $1 = create ] || { echo no such machine >&2; exit 3; }; echo "$* $KUBUN_TOKEN $KUBUN_ARGUMENTS" >"$0.out"`;
   const cloud = start({ command: { name: "cloud", args: ["large"] } }, script);
-  await cloud.create(cloud.member, "secret", signal);
+  await cloud.create(cloud.poolMachine, "secret", signal);
   expect(cloud.read("cloud.out")).toBe(`create m large secret ${joining}\n`);
-  await expect(cloud.delete(cloud.member, signal)).rejects.toThrow("no such machine");
+  await expect(cloud.delete(cloud.poolMachine, signal)).rejects.toThrow("no such machine");
 });
 
 test("a command that hangs is ended", async () => {
   const cloud = start({ command: { name: "cloud" } }, `touch "$0.out"; exec sleep 600`);
   const limit = new AbortController();
-  const creating = cloud.create(cloud.member, "secret", limit.signal);
+  const creating = cloud.create(cloud.poolMachine, "secret", limit.signal);
   await until(() => existsSync(join(cloud.folder, "cloud.out")));
   limit.abort();
   await expect(creating).rejects.toThrow("SIGKILL");
@@ -56,9 +59,9 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
   });
   const cloud = start({ webhook: { url: server.url.href, tokenFile: "token" } });
   writeFileSync(join(cloud.folder, "token"), "key\n");
-  await cloud.create(cloud.member, "secret", signal);
-  await expect(cloud.delete(cloud.member, signal)).rejects.toThrow("answered 403: quota");
-  await expect(cloud.delete(cloud.member, signal)).rejects.toThrow();
+  await cloud.create(cloud.poolMachine, "secret", signal);
+  await expect(cloud.delete(cloud.poolMachine, signal)).rejects.toThrow("answered 403: quota");
+  await expect(cloud.delete(cloud.poolMachine, signal)).rejects.toThrow();
   expect(received).toHaveLength(3);
   expect(received.slice(0, 2)).toEqual([
     ["Bearer key", { action: "create", pool: "p", name: "m", token: "secret", arguments: joining.split(" ") }],

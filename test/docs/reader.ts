@@ -45,10 +45,10 @@ async function followStep(machine: Machine, { command, output: shown }: Step, pl
     throw new Error(`${place}: ${command}\n── exit code ${outcome.code}, output:\n${outcome.output}${expected}`);
   };
   // A cluster does its work a moment after a change, and a reader would look again.
-  await (onlyLooks(command, shown) ? eventually(`${place}: ${command}`, attempt, patienceMs, 200) : attempt());
+  await (onlyLooks(command, shown) ? eventually(`${place}: ${command}`, attempt, timeoutMs, 200) : attempt());
 }
 
-const patienceMs = Number(process.env.KUBUN_DOCS_PATIENCE_MS ?? 90_000);
+const timeoutMs = Number(process.env.KUBUN_DOCS_PATIENCE_MS ?? 90_000);
 
 /** A command may fail if the page shows its message. 141 is the code of a program whose reader has had enough. */
 function isAsShown(shown: string, { code, output }: Outcome): boolean {

@@ -11,7 +11,7 @@ import {
   itemsByElement,
   type JsonMap,
   type ListShape,
-  type Member,
+  type StructField,
   type NamedShape,
   type Shape,
   shapeOfMember,
@@ -129,22 +129,21 @@ class Comparer {
 const flatEntries = new WeakMap<StructShape, Map<number, FieldSet>>();
 
 /** Bit operators work on 32 bits, of which one is the sign. */
-const flatMembersMax = 31;
+const flatFieldsMax = 31;
 
 function everythingFlat(value: JsonMap | undefined, shape: StructShape): FieldSet {
   let entries = flatEntries.get(shape);
   if (entries === undefined) flatEntries.set(shape, (entries = new Map()));
   let present = 0;
   let bit = 1;
-  for (const member of shape.members.values()) {
-    if (memberValue(value, member) !== undefined) present |= bit;
+  for (const field of shape.fields.values()) {
+    if (fieldValue(value, field) !== undefined) present |= bit;
     bit <<= 1;
   }
   let entry = entries.get(present);
   if (entry === undefined) {
     const within: MutableFieldSet = {};
-    for (const member of shape.members.values())
-      if (memberValue(value, member) !== undefined) within[member.element] = none;
+    for (const field of shape.fields.values()) if (fieldValue(value, field) !== undefined) within[field.element] = none;
     entries.set(present, (entry = keepText(entryOf(true, within)!)));
   }
   return entry;
@@ -152,7 +151,7 @@ function everythingFlat(value: JsonMap | undefined, shape: StructShape): FieldSe
 
 /** The entry for an added or removed value: the value itself and all fields in it. */
 function everything(value: unknown, shape: Shape): FieldSet {
-  if (shape.kind === "struct" && shape.isFlat && shape.members.size <= flatMembersMax)
+  if (shape.kind === "struct" && shape.isFlat && shape.fields.size <= flatFieldsMax)
     return everythingFlat(asMap(value), shape);
   const within: MutableFieldSet = {};
   if (shape.kind === "list") {
@@ -171,13 +170,13 @@ function everything(value: unknown, shape: Shape): FieldSet {
 
 type Visit = (element: PathElement, old: unknown, next: unknown, shape: Shape) => void;
 
-/** Calls `visit` for each member that `old` or `next` has, in the order of names. */
+/** Calls `visit` for each field that `old` or `next` has, in the order of names. */
 function eachMember(old: JsonMap | undefined, next: JsonMap | undefined, shape: NamedShape, visit: Visit): void {
   if (shape.kind === "struct" && shape.rest === undefined) {
-    for (const member of shape.members.values()) {
-      const before = memberValue(old, member);
-      const after = memberValue(next, member);
-      if (before !== after) visit(member.element, before, after, member.shape);
+    for (const field of shape.fields.values()) {
+      const before = fieldValue(old, field);
+      const after = fieldValue(next, field);
+      if (before !== after) visit(field.element, before, after, field.shape);
     }
     return;
   }
@@ -188,7 +187,7 @@ function eachMember(old: JsonMap | undefined, next: JsonMap | undefined, shape: 
 }
 
 /** Zero values included. A function is a method that the object inherits from Object.prototype, not a JSON value. */
-function memberValue(struct: JsonMap | undefined, { name, zero }: Member): unknown {
+function fieldValue(struct: JsonMap | undefined, { name, zero }: StructField): unknown {
   if (struct === undefined) return undefined;
   const value = struct[name];
   return value === undefined || typeof value === "function" ? zero : value;

@@ -33,7 +33,7 @@ function within(value: unknown, shape: Shape): Content {
     const innerShape = shapeOfMember(shape, key);
     if (innerShape === undefined) continue;
     const content = within(inner, innerShape);
-    const isNamed = shape.kind === "struct" && shape.members.has(key);
+    const isNamed = shape.kind === "struct" && shape.fields.has(key);
     add(
       fieldElement(key),
       content.owned || !isNamed || inner === null || (isJsonObject(inner) && isBlank(inner)),

@@ -16,7 +16,7 @@ function named(set: FieldSet, shape: Shape): FieldSet {
     const inner =
       isField && shape.kind !== "list" ? shapeOfMember(shape, name) : shape.kind === "list" ? shape.element : undefined;
     const within = inner ? named(set[element]!, inner) : set[element]!;
-    const isNamed = isField && shape.kind === "struct" && shape.members.has(name);
+    const isNamed = isField && shape.kind === "struct" && shape.fields.has(name);
     const entry = entryOf(isNamed || owns(set, element), within);
     if (entry) result[element] = entry;
   }

@@ -37,7 +37,7 @@ export interface UntypedShape {
   readonly kind: "untyped";
 }
 
-export interface Member {
+export interface StructField {
   readonly name: string;
   readonly element: PathElement;
   readonly shape: Shape;
@@ -48,7 +48,7 @@ export interface Member {
 export class StructShape {
   readonly kind = "struct";
   readonly type: StructType;
-  #members: ReadonlyMap<string, Member> | undefined;
+  #fields: ReadonlyMap<string, StructField> | undefined;
   #isFlat: boolean | undefined;
 
   constructor(type: StructType) {
@@ -56,18 +56,18 @@ export class StructShape {
   }
 
   /** Keyed and sorted by name. */
-  get members(): ReadonlyMap<string, Member> {
-    return (this.#members ??= new Map(
+  get fields(): ReadonlyMap<string, StructField> {
+    return (this.#fields ??= new Map(
       [...this.type.fields.values()]
         .sort((a, b) => (a.name < b.name ? -1 : 1))
-        .map((field) => [field.name, memberOf(field)]),
+        .map((field) => [field.name, structFieldOf(field)]),
     ));
   }
 
-  /** All members are atomic. */
+  /** All fields are atomic. */
   get isFlat(): boolean {
     return (this.#isFlat ??=
-      this.rest === undefined && this.members.values().every(({ shape }) => shape.kind === "atomic"));
+      this.rest === undefined && this.fields.values().every(({ shape }) => shape.kind === "atomic"));
   }
 
   /** The shape of fields that the type does not name. */
@@ -76,19 +76,19 @@ export class StructShape {
   }
 }
 
-/** Shapes of values with named members. */
+/** Shapes of values with named fields. */
 export type NamedShape = StructShape | MapShape | UntypedShape;
 
 /** Undefined for a field that the struct does not have. */
 export function shapeOfMember(shape: NamedShape, name: string): Shape | undefined {
   if (shape.kind === "untyped") return shape;
-  return shape.kind === "map" ? shape.value : (shape.members.get(name)?.shape ?? shape.rest);
+  return shape.kind === "map" ? shape.value : (shape.fields.get(name)?.shape ?? shape.rest);
 }
 
 const atomic: AtomicShape = { kind: "atomic" };
 const untyped: UntypedShape = { kind: "untyped" };
 
-const memberOf = (field: Field): Member => ({
+const structFieldOf = (field: Field): StructField => ({
   name: field.name,
   element: fieldElement(field.name),
   shape: shapeOfField(field),

@@ -86,11 +86,11 @@ const NO_ENCODING_NO_TYPE = Uint8Array.of(0x1a, 0x00, 0x22, 0x00);
 
 class ObjectWriter extends WireWriter {
   struct(object: JsonObject, type: StructType): void {
-    for (const member of membersOf(type)) {
-      const value = member.isInline ? object : object[member.name];
-      if (value === undefined || value === null) this.raw(member.unset);
-      else if (member.type.kind === "list" && !member.type.wrapped) this.#elements(member.number, member.type, value);
-      else this.value(member.number, member.type, value);
+    for (const field of fieldInfosOf(type)) {
+      const value = field.isInline ? object : object[field.name];
+      if (value === undefined || value === null) this.raw(field.unset);
+      else if (field.type.kind === "list" && !field.type.wrapped) this.#elements(field.number, field.type, value);
+      else this.value(field.number, field.type, value);
     }
   }
 
@@ -183,7 +183,7 @@ const WHOLE_SECONDS = "2006-01-02T15:04:05Z".length;
 const writer = new ObjectWriter();
 
 /** What the writer needs to know about a field. */
-interface Member {
+interface FieldInfo {
   readonly name: string;
   readonly number: number;
   readonly type: Type;
@@ -192,20 +192,20 @@ interface Member {
   readonly unset: Uint8Array;
 }
 
-const members = new WeakMap<StructType, readonly Member[]>();
+const fieldInfos = new WeakMap<StructType, readonly FieldInfo[]>();
 
 /** In reverse order of their numbers. */
-function membersOf(type: StructType): readonly Member[] {
-  let known = members.get(type);
+function fieldInfosOf(type: StructType): readonly FieldInfo[] {
+  let known = fieldInfos.get(type);
   if (!known) {
     const numbered = type.members.filter((each) => each.number !== undefined);
-    known = numbered.toSorted((a, b) => b.number! - a.number!).map(memberOf);
-    members.set(type, known);
+    known = numbered.toSorted((a, b) => b.number! - a.number!).map(fieldInfoOf);
+    fieldInfos.set(type, known);
   }
   return known;
 }
 
-function memberOf({ name, number, type, inline, pointer }: Field): Member {
+function fieldInfoOf({ name, number, type, inline, pointer }: Field): FieldInfo {
   assert(number !== undefined, `${name} has no protobuf number`);
   return {
     name,

@@ -28,7 +28,7 @@ const rules: readonly Rule[] = [
 export interface Observation {
   readonly nowMs: number;
   /** How long an object may be pending, starting or unready before that is a problem. Default: 30 s. */
-  readonly patienceMs?: number;
+  readonly graceMs?: number;
 }
 
 /** Critical problems come first. */
@@ -51,7 +51,7 @@ function byAge(a: Problem, b: Problem): number {
   return (parseTime(a.since) ?? 0) - (parseTime(b.since) ?? 0) || (a.id < b.id ? -1 : 1);
 }
 
-function contextOf({ events = [] }: ClusterState, { nowMs, patienceMs = 30_000 }: Observation): RuleContext {
+function contextOf({ events = [] }: ClusterState, { nowMs, graceMs = 30_000 }: Observation): RuleContext {
   const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));
   const warnings = Map.groupBy(
     events.filter(({ type }) => type === "Warning"),
@@ -60,5 +60,5 @@ function contextOf({ events = [] }: ClusterState, { nowMs, patienceMs = 30_000 }
   // Of two Events in the same second, the later one in the list counts as newer.
   for (const each of warnings.values()) each.sort((a, b) => ageMs(lastSeen(b)) - ageMs(lastSeen(a))).reverse();
   const warningsOf: RuleContext["warningsOf"] = (metadata) => warnings.get(identityOf(metadata)) ?? [];
-  return { ageMs, isOverdue: (time) => ageMs(time) >= patienceMs, warningsOf, warningOf: (of) => warningsOf(of)[0] };
+  return { ageMs, isOverdue: (time) => ageMs(time) >= graceMs, warningsOf, warningOf: (of) => warningsOf(of)[0] };
 }

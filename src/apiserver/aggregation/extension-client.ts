@@ -3,7 +3,7 @@ import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { sendToOne } from "../outbound/failover.ts";
 import { addressesOf, targetOf, type Backends } from "../outbound/target.ts";
-import { readText } from "../outbound/exchange.ts";
+import { readText } from "../outbound/send-buffered.ts";
 import type { ClientCertificate, OutboundRequest, Transport } from "../outbound/http-transport.ts";
 import type { Tunnel, UserInfo } from "../types.ts";
 import { requestHeaders } from "./headers.ts";

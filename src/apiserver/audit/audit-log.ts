@@ -1,4 +1,4 @@
-/** The audit log: the policy decides, backends write. `links.ts` joins it to the chain. */
+/** The audit log: the policy decides, backends write. `middleware.ts` joins it to the chain. */
 import { type World } from "#lib/base/index.ts";
 import { formatLabels, type Registry } from "#lib/metrics/index.ts";
 import type { RequestInfo } from "../request-info.ts";

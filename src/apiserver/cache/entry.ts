@@ -2,7 +2,7 @@
  * An entry of the watch cache: stored bytes, and the labels and fields that selectors match, parsed when first needed.
  */
 import type { KubeObject, LocalEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
-import type { PastKeyValue } from "#store/mvcc/index.ts";
+import type { HistoryKeyValue } from "#store/mvcc/index.ts";
 import { textOfBinary } from "../registry/keys.ts";
 import { decodeShared } from "../registry/shortcuts/shared-objects.ts";
 import type { Stored } from "../registry/stored.ts";
@@ -32,7 +32,7 @@ export class CacheEntry implements Stored {
   }
 
   /** `prefix` is that of the resource. `namespace/name` follows it, or `name` alone. */
-  static of(kv: PastKeyValue, prefix: string): CacheEntry {
+  static of(kv: HistoryKeyValue, prefix: string): CacheEntry {
     const path = kv.key.slice(prefix.length);
     const slash = path.indexOf("/");
     const namespace = textOfBinary(path.slice(0, Math.max(slash, 0)));
@@ -41,7 +41,7 @@ export class CacheEntry implements Stored {
   }
 
   /** The entry after a change of the object. */
-  next({ value, modRevision: revision }: PastKeyValue): CacheEntry {
+  next({ value, modRevision: revision }: HistoryKeyValue): CacheEntry {
     const { key, namespace, name } = this;
     return new CacheEntry({ key, namespace, name, value, revision });
   }

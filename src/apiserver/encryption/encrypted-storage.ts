@@ -9,7 +9,7 @@ import type {
   KeyValue,
   Op,
   OpResponse,
-  Past,
+  History,
   RangeResponse,
   Storage,
   StorageEvent,
@@ -55,18 +55,21 @@ export function encryptedStorage({ world, storage, transformers }: EncryptedStor
 }
 
 /** The same for the history, which records the values of the store as they are. */
-export function encryptedPast({ world, transformers }: Omit<EncryptedStorageOptions, "storage">, past: Past): Past {
+export function encryptedHistory(
+  { world, transformers }: Omit<EncryptedStorageOptions, "storage">,
+  history: History,
+): History {
   const codec = new ValueCodec(world, transformers);
   return {
-    keeps: (key) => past.keeps(key),
-    resolve: (at) => past.resolve(at),
+    keeps: (key) => history.keeps(key),
+    resolve: (at) => history.resolve(at),
     async range(request) {
-      const response = await past.range(request);
+      const response = await history.range(request);
       return { ...response, kvs: await codec.readAll(response.kvs) };
     },
     async versions(request) {
       const { key } = request;
-      const found = await past.versions(request);
+      const found = await history.versions(request);
       const values = await codec.readAll(found.map(({ value }) => ({ key, value: value ?? new Uint8Array(0) })));
       return found.map((version, i) => (version.value === undefined ? version : { ...version, ...values[i] }));
     },

@@ -1,9 +1,9 @@
 /** The encryption of a server: joins keys, settings and the encrypted view of the store. */
 import type { ResourceDefinition } from "#api/index.ts";
 import type { Cancel } from "#lib/base/index.ts";
-import type { LeaderKey, Past, Storage } from "#store/mvcc/index.ts";
+import type { LeaderKey, History, Storage } from "#store/mvcc/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
-import { encryptedPast, encryptedStorage } from "./encrypted-storage.ts";
+import { encryptedHistory, encryptedStorage } from "./encrypted-storage.ts";
 import { afterRewrite, planLeader, serversUnlike, waitsFor } from "./key-plan.ts";
 import { ClusterKeys, type ClusterKeysOptions } from "./keys.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
@@ -86,8 +86,8 @@ export class Encryption {
     return registry.format();
   }
 
-  past(past: Past): Past {
-    return encryptedPast({ ...this.#options, transformers: () => this.#transformers }, past);
+  history(history: History): History {
+    return encryptedHistory({ ...this.#options, transformers: () => this.#transformers }, history);
   }
 
   /** Makes a new key. The leader does the rest: see `status`. */

@@ -23,7 +23,7 @@ import { isApply } from "./write/field-manager.ts";
 import { update } from "./write/update.ts";
 import { list } from "./read/list.ts";
 import { negotiateEncoding, negotiateStream, streamContentTypes } from "./response/negotiate.ts";
-import { pastHandler } from "./read/past.ts";
+import { historyHandler } from "./read/history.ts";
 import { readPatch, readStatusPatch } from "./write/patch.ts";
 import {
   checkNotTerminating,
@@ -64,8 +64,8 @@ export async function handleResource(
   const own = definition.namespaced ? info : { ...info, namespace: "" };
   const request: ResourceRequest = { parts, context, info: own, definition };
   checkAccept(request);
-  const readPast = pastHandler(request);
-  if (readPast !== undefined) return readPast(request);
+  const readHistory = historyHandler(request);
+  if (readHistory !== undefined) return readHistory(request);
   return info.subresource === "" ? handleMain(request) : handleSubresource(request);
 }
 

@@ -1,6 +1,6 @@
 /** The parts of the API server that handlers use. */
 import type { World } from "#lib/base/index.ts";
-import type { Past, Storage } from "#store/mvcc/index.ts";
+import type { History, Storage } from "#store/mvcc/index.ts";
 import type { Access } from "../access.ts";
 import type { StaticFolders } from "../admission/static/folders.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
@@ -30,7 +30,7 @@ export interface ServerParts {
   readonly world: World;
   readonly storage: Storage;
   /** Undefined if this server keeps no history. */
-  readonly past: Past | undefined;
+  readonly history: History | undefined;
   readonly limits: Limits;
   readonly versions: Versions;
   readonly registry: Registry;

@@ -2,13 +2,13 @@
 import { type World, sleep } from "#lib/base/index.ts";
 import type { ReviewServer } from "../access-settings.ts";
 import type { Transport } from "./http-transport.ts";
-import { exchange, type ExchangeAnswer } from "./exchange.ts";
+import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
 import { atUrl } from "./target.ts";
 import { jsonHeaders, parseAnswer } from "./webhook-client.ts";
 
-export type SendReview = (server: ReviewServer, review: object, patience: Patience) => Promise<unknown>;
+export type SendReview = (server: ReviewServer, review: object, timeouts: ReviewTimeouts) => Promise<unknown>;
 
-export interface Patience {
+export interface ReviewTimeouts {
   /** For all attempts together. */
   readonly timeoutMs: number;
   /** Between the first two attempts. Default 500. */
@@ -23,18 +23,18 @@ const inFlightMax = 1_000;
 /** Rejects when there is no valid answer within the timeout. */
 export function reviewSender(world: World, transport: Transport): SendReview {
   let inFlight = 0;
-  return async (server, review, patience) => {
+  return async (server, review, timeouts) => {
     if (inFlight >= inFlightMax) throw new Error(`${server.url} has not answered ${inFlight} requests`);
     inFlight++;
     try {
-      return parseAnswer(await sendAgain(world, transport, requestOf(server, review), patience));
+      return parseAnswer(await sendAgain(world, transport, requestOf(server, review), timeouts));
     } finally {
       inFlight--;
     }
   };
 }
 
-type Request = Omit<Parameters<typeof exchange>[2], "timeoutMs">;
+type Request = Omit<Parameters<typeof sendBuffered>[2], "timeoutMs">;
 
 function requestOf({ url, trust, serverName, token }: ReviewServer, review: object): Request {
   const { target, ...place } = atUrl(url);
@@ -54,13 +54,13 @@ async function sendAgain(
   world: World,
   transport: Transport,
   request: Request,
-  { timeoutMs, firstPauseMs = 500 }: Patience,
-): Promise<ExchangeAnswer> {
+  { timeoutMs, firstPauseMs = 500 }: ReviewTimeouts,
+): Promise<BufferedResponse> {
   const { clock } = world;
   const endMs = clock.monotonicMs() + timeoutMs;
   let pauseMs = firstPauseMs;
   for (let tries = 1; ; tries++) {
-    const answer = await exchange(world, transport, { ...request, timeoutMs: endMs - clock.monotonicMs() });
+    const answer = await sendBuffered(world, transport, { ...request, timeoutMs: endMs - clock.monotonicMs() });
     const isFinal = answer.status !== 429 && answer.status < 500;
     if (isFinal || tries === triesMax || clock.monotonicMs() + pauseMs >= endMs) return answer;
     await sleep(clock, pauseMs);

@@ -1,6 +1,6 @@
 /** Calls webhooks: sends JSON, and expects JSON within a timeout. */
 import type { World } from "#lib/base/index.ts";
-import { exchange, type ExchangeAnswer } from "./exchange.ts";
+import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
 import { describeStatus } from "./failure.ts";
 import { addressesOf, targetOf, type Backends, type ClientConfig } from "./target.ts";
 import type { Transport } from "./http-transport.ts";
@@ -27,7 +27,7 @@ export class WebhookClient {
 
   /** Returns the parsed response. Rejects with upstream's message. */
   async call({ clientConfig, body, timeoutMs, signal }: WebhookCall): Promise<unknown> {
-    const answer = await exchange(this.#world, this.#transport, {
+    const answer = await sendBuffered(this.#world, this.#transport, {
       target: targetOf(clientConfig),
       addresses: () => addressesOf(clientConfig, this.#backends),
       method: "POST",
@@ -51,7 +51,7 @@ export const jsonHeaders = [
 /** In Go's format for durations. */
 const timeoutQuery = (ms: number): string => `?timeout=${ms < 1000 ? `${ms}ms` : `${ms / 1000}s`}`;
 
-export function parseAnswer({ status, text }: ExchangeAnswer): unknown {
+export function parseAnswer({ status, text }: BufferedResponse): unknown {
   if (status < 200 || status > 206) throw new Error(describeStatus(status, text));
   try {
     return JSON.parse(text);

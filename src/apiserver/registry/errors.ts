@@ -12,7 +12,7 @@ import {
   type ResourceName,
 } from "#api/index.ts";
 import { unreachable } from "#lib/base/index.ts";
-import { PastError, StorageError } from "#store/mvcc/index.ts";
+import { HistoryError, StorageError } from "#store/mvcc/index.ts";
 
 /** Returns other errors unchanged. The chain logs them and answers InternalError. */
 export function statusOfStorageError(error: unknown, of: ResourceName, operation: string): unknown {
@@ -45,15 +45,15 @@ export function statusOfStorageError(error: unknown, of: ResourceName, operation
 }
 
 /** The same for errors of the history. */
-export async function mapPastErrors<T>(work: Promise<T>): Promise<T> {
+export async function mapHistoryErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    throw error instanceof PastError ? statusOfPastError(error) : error;
+    throw error instanceof HistoryError ? statusOfHistoryError(error) : error;
   }
 }
 
-function statusOfPastError({ type, message, oldest }: PastError): ApiError {
+function statusOfHistoryError({ type, message, oldest }: HistoryError): ApiError {
   switch (type) {
     case "Future":
       return badRequest(`at: ${message}`);

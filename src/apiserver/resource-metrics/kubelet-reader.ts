@@ -3,7 +3,7 @@ import { isConditionTrue } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { kubeletOn } from "../handlers/pods/kubelet-target.ts";
 import type { ServerParts } from "../handlers/server-parts.ts";
-import { readText } from "../outbound/exchange.ts";
+import { readText } from "../outbound/send-buffered.ts";
 import type { UsageReaderOptions } from "./usage-reader.ts";
 
 export function kubeletReader({

@@ -75,7 +75,7 @@ export const apiServer = defineComponent({
       access,
       audit,
       storage: encryption.storage,
-      past: history && encryption.past(history),
+      history: history && encryption.history(history),
       resources,
       serviceAccounts: serviceAccountKeys(certificates, serviceAccountIssuer(config)),
       serviceCidr: config.serviceCidr,

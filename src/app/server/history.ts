@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
-import type { Past } from "#store/mvcc/index.ts";
+import type { History } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { defineComponent, finished, type Started, started } from "../components/component.ts";
 import { store } from "./store.ts";
@@ -12,7 +12,7 @@ export const history = defineComponent({
   name: "history",
   runsIn: "agent",
   needs: { identity: nodeIdentity, store },
-  start({ world, config, paths, identity, store }): Started<Past | undefined> {
+  start({ world, config, paths, identity, store }): Started<History | undefined> {
     const { historyAgeMs: ageMsMax, historyMebibytes } = config;
     if (ageMsMax === 0) return finished;
     const limits = { ageMsMax, bytesMax: historyMebibytes * 1024 * 1024 };

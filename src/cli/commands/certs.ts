@@ -134,7 +134,7 @@ export function formatCertificates(view: CertificatesView, hasNodes: boolean): s
   return [
     formatTable(ofNode("NODE", heads), rows),
     `\n${formatTable(ofNode("NODE", ["AUTHORITY", "STATE", "ENDS", "FINGERPRINT"]), known)}`,
-    ...view.replacements.map((each) => `\n${describeReplacement(each)}\n`),
+    ...view.replacements.map((each) => `\n${describeRotation(each)}\n`),
     ...view.warnings.map(({ node, message }) => `\nWarning: ${node}: ${message}\n`),
   ].join("");
 }
@@ -148,7 +148,7 @@ const steps = {
   remove: "the former authority is removed",
 };
 
-export function describeReplacement(of: CertificateList["replacements"][number]): string {
+export function describeRotation(of: CertificateList["replacements"][number]): string {
   const { authority, step, overlapEnds, waitingFor, without } = of;
   const until = overlapEnds === "" ? "" : `; the former one stays trusted until ${overlapEnds}`;
   const nodes = waitingFor.length === 0 ? "" : `; waiting for ${waitingFor.join(", ")}`;
@@ -176,11 +176,11 @@ export async function rotateCertificates(io: Io, options: RotateOptions): Promis
     }
     if (finish || without.length > 0) throw new UsageError("--finish and --without are for a replacement under way");
     const body = { names: names.includes("all") ? allAuthorities : names, ...overlapOf(overlap) };
-    return printReplacements(io, await requestJson(io, connectionOf(options), "POST", authorities, body));
+    return printRotations(io, await requestJson(io, connectionOf(options), "POST", authorities, body));
   }
   if (finish || without.length > 0) {
     const body = { without, ...(finish ? { overlapMs: 0 } : {}) };
-    return printReplacements(io, await requestJson(io, connectionOf(options), "PATCH", authorities, body));
+    return printRotations(io, await requestJson(io, connectionOf(options), "PATCH", authorities, body));
   }
   if (overlap !== undefined) throw new UsageError("--overlap needs --authority");
   const dataDirectory = findDataDirectory(options);
@@ -202,8 +202,8 @@ const allAuthorities: readonly string[] = [
 
 const overlapOf = (overlap: string | undefined) => (overlap === undefined ? {} : { overlapMs: parseDays(overlap) });
 
-function printReplacements(io: Io, { replacements }: CertificateList): void {
-  for (const each of replacements) io.out(`${describeReplacement(each)}\n`);
+function printRotations(io: Io, { replacements }: CertificateList): void {
+  for (const each of replacements) io.out(`${describeRotation(each)}\n`);
   io.error('All nodes follow by themselves. "agent certs show --all" shows how far they are.\n');
 }
 

@@ -106,7 +106,7 @@ async function awaitStart(io: Io, session: Session, { metadata }: Pod, container
     const { containerStatuses = [], ephemeralContainerStatuses = [], phase, message } = pod.status ?? {};
     const status = [...containerStatuses, ...ephemeralContainerStatuses].find(({ name }) => name === container);
     const own = { ...pod, status: { containerStatuses: status ? [status] : [] } };
-    const problem = findProblems({ pods: [own] }, { nowMs: Date.now(), patienceMs: Infinity }).find(({ code }) =>
+    const problem = findProblems({ pods: [own] }, { nowMs: Date.now(), graceMs: Infinity }).find(({ code }) =>
       startFailures.has(code),
     );
     if (problem) throw new UsageError(oneLine(`${explainProblem(problem).what} ${problem.detail ?? ""}`));

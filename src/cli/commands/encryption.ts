@@ -15,7 +15,7 @@ export interface EncryptionCommandOptions {
 }
 
 const pollMs = 500;
-const patiencePolls = 6;
+const quietPolls = 6;
 
 export async function encryptionStatus(io: Io, options: EncryptionCommandOptions): Promise<void> {
   const status = await askStatus(options);
@@ -50,7 +50,7 @@ export async function rotateKey(io: Io, options: EncryptionCommandOptions): Prom
       const now = await askStatus(options);
       if (now.isSettled) return now;
       // A server that runs takes less than a second.
-      const missing = polls < patiencePolls ? "" : (now.keys.at(-1)?.missingOn.join(", ") ?? "");
+      const missing = polls < quietPolls ? "" : (now.keys.at(-1)?.missingOn.join(", ") ?? "");
       const next = missing === "" ? text : `waiting for ${missing}; if it is lost for good, run "agent member remove"`;
       if (next !== shown && !io.interactive) io.error(`${next}\n`);
       update((shown = next));

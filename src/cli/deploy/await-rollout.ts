@@ -20,7 +20,7 @@ export interface RolloutOutcome {
 }
 
 const pollMs = 300;
-const patienceMs = 15_000;
+const graceMs = 15_000;
 /** An image may be large, and a program may start slowly. */
 const curedByWaiting: ReadonlySet<ProblemCode> = new Set(["PodNotStarted", "PodNotReady"]);
 
@@ -71,7 +71,7 @@ async function problemsOf(io: Io, { client }: Session, deployment: Deployment, p
   const { state } = await readClusterState(client, { namespace, keys, signal: io.signal });
   const persistentVolumeClaims = state.persistentVolumeClaims?.filter(({ metadata }) => metadata.labels?.app === name);
   const own = { ...state, ...(persistentVolumeClaims && { persistentVolumeClaims }), pods, deployments: [deployment] };
-  return findProblems(own, { nowMs: Date.now(), patienceMs });
+  return findProblems(own, { nowMs: Date.now(), graceMs });
 }
 
 /** `1 Ready, 2 ContainerCreating` */

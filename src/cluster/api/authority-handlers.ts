@@ -1,9 +1,9 @@
 /**
  * `agent certs rotate --authority`: writes new authorities into the store, with their keys encrypted for each server. A
- * leader task moves the replacement on, and every node follows.
+ * leader task moves the rotation on, and every node follows.
  */
 import { badRequest } from "#api/index.ts";
-import { signSuccession } from "#cluster/certificates/index.ts";
+import { signRotation } from "#cluster/certificates/index.ts";
 import { authoritiesOf, createSuccessor, fingerprintOf, publicKeyOf, seal } from "#lib/pki/index.ts";
 import {
   authorities,
@@ -14,7 +14,7 @@ import {
   type NodeRecord,
   readAuthorities,
   readNodes,
-  type Replacement,
+  type Rotation,
 } from "#store/cluster/index.ts";
 import type { Compare } from "#store/mvcc/index.ts";
 import { listCertificates } from "./certificate-handlers.ts";
@@ -36,7 +36,7 @@ const overlapDefaultMs = 25 * 3_600_000;
 const overlapMsMax = 365 * 86_400_000;
 
 /** Body: the names of the authorities, and how long the former ones stay trusted. */
-export async function replaceAuthorities(call: ClusterCall): Promise<Response> {
+export async function rotateAuthorities(call: ClusterCall): Promise<Response> {
   const { storage, world } = call;
   const body = await readJson(call);
   const names = readNames(body);
@@ -51,7 +51,7 @@ export async function replaceAuthorities(call: ClusterCall): Promise<Response> {
   const create = async (name: AuthorityName): Promise<AuthorityRecord> => {
     const next = await createSuccessor(name, nowMs);
     const certificate = next.certificate === "" ? publicKeyOf(next.key) : next.certificate;
-    const replacement: Replacement = {
+    const replacement: Rotation = {
       step: "trust",
       startedMs: nowMs,
       stepMs: nowMs,
@@ -60,7 +60,7 @@ export async function replaceAuthorities(call: ClusterCall): Promise<Response> {
       overlapMs: overlapMs ?? (isUsedOutside[name] ? overlapDefaultMs : 0),
       keys: keysFor(nodes, next.key),
     };
-    const successions = [...(former.get(name)?.successions ?? []), ...successionsTo(call, name, certificate)];
+    const successions = [...(former.get(name)?.successions ?? []), ...rotationProofsTo(call, name, certificate)];
     return { name, newest: fingerprintOf(certificate), replacement, successions };
   };
   await put(call, await Promise.all(names.map(create)), former);
@@ -68,8 +68,8 @@ export async function replaceAuthorities(call: ClusterCall): Promise<Response> {
   return listCertificates(call);
 }
 
-/** Body: `without`, nodes that need not follow, and `overlapMs`. Changes the replacements that are under way. */
-export async function hurryReplacements(call: ClusterCall): Promise<Response> {
+/** Body: `without`, nodes that need not follow, and `overlapMs`. Changes the rotations that are under way. */
+export async function hurryRotations(call: ClusterCall): Promise<Response> {
   const body = await readJson(call);
   const overlapMs = readOverlap(body);
   const { without = [] } = body;
@@ -108,16 +108,20 @@ function readOverlap({ overlapMs }: Record<string, unknown>): number | undefined
 }
 
 /** A server without a node key has not started yet. It will ask another server. */
-function keysFor(nodes: readonly NodeRecord[], key: string): Replacement["keys"] {
+function keysFor(nodes: readonly NodeRecord[], key: string): Rotation["keys"] {
   const servers = nodes.flatMap(({ name, role, nodeKey }) => (role === "server" && nodeKey ? [{ name, nodeKey }] : []));
   return Object.fromEntries(servers.map(({ name, nodeKey }) => [name, seal(nodeKey, key)]));
 }
 
-function successionsTo({ pki }: ClusterCall, name: AuthorityName, certificate: string): AuthorityRecord["successions"] {
+function rotationProofsTo(
+  { pki }: ClusterCall,
+  name: AuthorityName,
+  certificate: string,
+): AuthorityRecord["successions"] {
   if (name === "service-account") return [];
   const { published, certificate: signing, key } = authoritiesOf(pki)[name];
   const present = published.certificate === signing ? [published] : [published, { certificate: signing, key }];
-  return present.map((pair) => signSuccession(pair, certificate));
+  return present.map((pair) => signRotation(pair, certificate));
 }
 
 async function put(

@@ -13,7 +13,7 @@ import { type ClusterPki, sha256Hex } from "#lib/pki/index.ts";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import { clusterPaths, type ClusterSettings, JoinService, type NodeState, readNodes } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { hurryReplacements, replaceAuthorities } from "./authority-handlers.ts";
+import { hurryRotations, rotateAuthorities } from "./authority-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
 import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
 import { serverFiles, workerFiles } from "./join-files.ts";
@@ -35,8 +35,8 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`POST ${clusterPaths.certificates}`]: renewCertificates,
   [`GET ${clusterPaths.nodeCertificates}`]: listCertificates,
   [`POST ${clusterPaths.nodeCertificates}`]: reportCertificates,
-  [`POST ${clusterPaths.authorities}`]: replaceAuthorities,
-  [`PATCH ${clusterPaths.authorities}`]: hurryReplacements,
+  [`POST ${clusterPaths.authorities}`]: rotateAuthorities,
+  [`PATCH ${clusterPaths.authorities}`]: hurryRotations,
   [`POST ${clusterPaths.promotion}`]: sendServerFiles,
   [`GET ${clusterPaths.servers}`]: listServers,
   [`POST ${clusterPaths.leave}`]: leaveNode,

@@ -9,7 +9,7 @@ import {
   type NodeReport,
   type ObservedNode,
   observeNodes,
-  orderFor,
+  instructionFor,
   readUpgrade,
   replaceUpgrade,
   reportRange,
@@ -163,7 +163,7 @@ export async function exchangeReport(call: ClusterCall): Promise<Response> {
     }
   }
   const nodes = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd, countOnly: true, serializable: true });
-  return Response.json({ order: orderFor(upgrade, name, nodes.count) });
+  return Response.json({ order: instructionFor(upgrade, name, nodes.count) });
 }
 
 /** A stolen node may send anything, and its texts are shown on the terminal of an administrator. */

@@ -4,11 +4,11 @@ import {
   certificatesKey,
   encodeRecord,
   type NodeCertificates,
-  planReplacement,
+  planRotation,
   readAuthorities,
   readCertificates,
   readNodes,
-  type ReplacementStep,
+  type RotationStep,
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { type CertificateWarning, certificateWarnings } from "./certificate-warnings.ts";
@@ -16,13 +16,13 @@ import { type CertificateWarning, certificateWarnings } from "./certificate-warn
 export interface CertificateList {
   /** Of all nodes that are in the cluster. */
   readonly nodes: readonly NodeCertificates[];
-  readonly replacements: readonly ReplacementStatus[];
+  readonly replacements: readonly RotationStatus[];
   readonly warnings: readonly CertificateWarning[];
 }
 
-export interface ReplacementStatus {
+export interface RotationStatus {
   readonly authority: AuthorityName;
-  readonly step: ReplacementStep;
+  readonly step: RotationStep;
   readonly started: string;
   /** Until then, programs may use the former authority. Empty when the step does not wait for a time. */
   readonly overlapEnds: string;
@@ -43,11 +43,11 @@ export async function readCertificateList(
     readCertificates(storage, serializable),
   ]);
   const time = (ms: number): string => new Date(ms).toISOString();
-  const replacements = records.flatMap((record): readonly ReplacementStatus[] => {
+  const replacements = records.flatMap((record): readonly RotationStatus[] => {
     const { name, replacement } = record;
     if (replacement === undefined) return [];
     const { step, startedMs, stepMs, overlapMs, without } = replacement;
-    const { waitingFor } = planReplacement({ record: { ...record, replacement }, nodes, certificates, nowMs });
+    const { waitingFor } = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs });
     const overlapEnds = step === "sign" && overlapMs > 0 ? time(stepMs + overlapMs) : "";
     return [{ authority: name, step, started: time(startedMs), overlapEnds, waitingFor, without }];
   });

@@ -1,9 +1,9 @@
 /** Asks a node of the cluster for certificates, also when its own are of an authority that this node does not know. */
 import { clusterPaths, type PublicAuthorities, type Renewal, type RenewalRequest } from "#store/cluster/index.ts";
-import { followSuccessions } from "./successions.ts";
+import { followRotations } from "./rotation-proofs.ts";
 
 export interface CertificateSource {
-  /** Not authenticated: trust only what `followSuccessions` finds in it. */
+  /** Not authenticated: trust only what `followRotations` finds in it. */
   authorities(): Promise<PublicAuthorities>;
   /** `trusted`: certificates of `ca`, PEM. Their successors are trusted, too. */
   renew(request: RenewalRequest, trusted: string): Promise<Renewal>;
@@ -29,7 +29,7 @@ export function certificateSource(url: string): CertificateSource {
     authorities,
     async renew(request, trusted) {
       const { successions } = await authorities();
-      const tls = { ca: followSuccessions(trusted, successions), serverName: "kubernetes" };
+      const tls = { ca: followRotations(trusted, successions), serverName: "kubernetes" };
       return ask<Renewal>(clusterPaths.certificates, { method: "POST", body: JSON.stringify(request), tls });
     },
   };

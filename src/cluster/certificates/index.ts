@@ -6,14 +6,14 @@ export { isNameOfApi, refuseNamesOfApi, type ServingNames, servingNames } from "
 export { LiveCertificates } from "./live-certificates.ts";
 export { describeNode } from "./node-certificates.ts";
 export { purposeOf } from "./purposes.ts";
-export { continueRotations } from "./replacement-task.ts";
+export { continueRotations } from "./rotation-task.ts";
 export {
   catchUpWithAuthorities,
   renewAllCertificates,
   renewCertificates,
   type RenewingServer,
 } from "./server-renewal.ts";
-export { followSuccessions, signSuccession } from "./successions.ts";
+export { followRotations, signRotation } from "./rotation-proofs.ts";
 export { reportCertificateWarnings } from "./warning-events.ts";
 export {
   isWorkerKey,

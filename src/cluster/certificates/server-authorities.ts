@@ -1,6 +1,6 @@
 /** Keeps the authorities of a server like those of its cluster, while they are replaced and after the server was off. */
 import { joinHostPort, type World } from "#lib/base/index.ts";
-import { keyProof, type PkiFolder, replaceAuthorityFiles, unseal, writeAuthorityFiles } from "#lib/pki/index.ts";
+import { keyProof, type PkiFolder, rotateAuthorityFiles, unseal, writeAuthorityFiles } from "#lib/pki/index.ts";
 import {
   type AuthorityRecord,
   readAuthorities,
@@ -45,11 +45,11 @@ export async function updateAuthorities(server: ServerIdentity): Promise<readonl
 function takeStep({ folder, nodeName, nodeKey }: ServerIdentity, { name, replacement }: AuthorityRecord): boolean {
   const { certificate, keys, step } = replacement!;
   const next = { certificate };
-  if (replaceAuthorityFiles(folder, name, { next, step })) return true;
+  if (rotateAuthorityFiles(folder, name, { next, step })) return true;
   const sealed = keys[nodeName];
   return (
     sealed !== undefined &&
-    replaceAuthorityFiles(folder, name, { next: { ...next, key: unseal(nodeKey, sealed) }, step })
+    rotateAuthorityFiles(folder, name, { next: { ...next, key: unseal(nodeKey, sealed) }, step })
   );
 }
 

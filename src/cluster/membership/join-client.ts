@@ -1,5 +1,5 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the settings of the cluster. */
-import { followSuccessions, type JoiningKeys } from "#cluster/certificates/index.ts";
+import { followRotations, type JoiningKeys } from "#cluster/certificates/index.ts";
 import { type Clock, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
 import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
 import {
@@ -81,7 +81,7 @@ async function fetchAuthorities(clock: Clock, url: string): Promise<PublicAuthor
 function trustedBy(hash: string, { authorities, successions }: PublicAuthorities): string {
   const all = [...splitPem(authorities.ca!.trusted), ...successions.map(({ before }) => before)];
   const named = all.find((pem) => fingerprintOf(pem) === hash);
-  return named === undefined ? "" : followSuccessions(named, successions);
+  return named === undefined ? "" : followRotations(named, successions);
 }
 
 type Init = Omit<BunFetchRequestInit, "tls"> & { readonly tls: Record<string, unknown> };

@@ -1,4 +1,4 @@
-/** The part of every node in an upgrade: it reports to the servers, and does what their order says. */
+/** The part of every node in an upgrade: it reports to the servers, and does what their instruction says. */
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { link, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import { clusterPaths } from "#store/cluster/index.ts";
 import { copyProgram, examineProgram, receivedBytes, receivePiece, sha256OfFile } from "./binaries.ts";
 import { planNode } from "./plan.ts";
-import { type Binary, ChecksumError, type NodeReport, type Order, type Side } from "./records.ts";
+import { type Binary, ChecksumError, type NodeReport, type Instruction, type Side } from "./records.ts";
 import { readState, statePath, type UpgradeState, uploadFolder, withProblem, writeState } from "./state.ts";
 
 /** A binary on trial ends as `proven`, and is then installed, or as `rejected`. */
@@ -89,45 +89,45 @@ export class Follower {
       world.log.error(`the process of the ${failed} part has ended during the trial`);
       return this.#stop("rejected");
     }
-    // Listed before the order is asked for, because an upgrade may begin right afterwards.
+    // Listed before the instruction is asked for, because an upgrade may begin right afterwards.
     const files = existsSync(this.#folder) ? readdirSync(this.#folder) : [];
-    const order = await this.#exchange();
-    if (order === undefined || order.id !== this.#state?.id) {
+    const instruction = await this.#fetchInstruction();
+    if (instruction === undefined || instruction.id !== this.#state?.id) {
       if (running.isOnTrial) return this.#stop("rejected");
-      this.#cleanUp(files.filter((name) => name !== order?.id));
-      if (order !== undefined) this.#begin(order);
-      return order === undefined ? undefined : 0;
+      this.#cleanUp(files.filter((name) => name !== instruction?.id));
+      if (instruction !== undefined) this.#begin(instruction);
+      return instruction === undefined ? undefined : 0;
     }
     // The leader must learn that this node knows of a rollback, before the node acts on it.
-    if (order.wants !== this.#wants) {
-      this.#wants = order.wants;
+    if (instruction.wants !== this.#wants) {
+      this.#wants = instruction.wants;
       return 0;
     }
-    return this.#obey(order, this.#state);
+    return this.#carryOut(instruction, this.#state);
   }
 
-  async #obey(order: Order, state: UpgradeState): Promise<number | undefined> {
-    const action = planNode(order, this.#report(state));
-    if (action === "wait") return order.againMs;
+  async #carryOut(instruction: Instruction, state: UpgradeState): Promise<number | undefined> {
+    const action = planNode(instruction, this.#report(state));
+    if (action === "wait") return instruction.againMs;
     if (action === "keep") return this.#stop("proven");
     if (action === "reject") return this.#stop("rejected");
     try {
-      if (action === "try") return await this.#beginTrial(order, state);
-      if (!(await this.#prepare(order, state))) return retryMs;
+      if (action === "try") return await this.#beginTrial(instruction, state);
+      if (!(await this.#prepare(instruction, state))) return retryMs;
       this.#save({ ...state, isPrepared: true });
     } catch (error) {
       // In memory first: the problem may be a full disk.
-      this.#state = withProblem(state, order.wants, errorMessage(error));
+      this.#state = withProblem(state, instruction.wants, errorMessage(error));
       this.#save(this.#state);
     }
     return 0;
   }
 
-  async #exchange(): Promise<Order | undefined> {
+  async #fetchInstruction(): Promise<Instruction | undefined> {
     const body = JSON.stringify({ report: this.#state && this.#report(this.#state) });
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(requestMsMax)]);
     const response = await this.#options.client.raw(clusterPaths.upgradeReports, { method: "POST", body, signal });
-    return ((await response.json()) as { readonly order?: Order }).order;
+    return ((await response.json()) as { readonly order?: Instruction }).order;
   }
 
   #report({ id, sha256, isPrepared, problems }: UpgradeState): NodeReport {
@@ -146,7 +146,7 @@ export class Follower {
     };
   }
 
-  #begin({ id, binaries }: Order): void {
+  #begin({ id, binaries }: Instruction): void {
     const { architecture } = this.#options.running;
     const old = this.#runningSha256;
     const sha256 = { old, new: binaries.find((binary) => binary.architecture === architecture)?.sha256 ?? old };
@@ -154,7 +154,7 @@ export class Follower {
   }
 
   /** Does everything that can fail while the node runs. False if no server has the program yet. */
-  async #prepare({ id, binaries }: Order, state: UpgradeState): Promise<boolean> {
+  async #prepare({ id, binaries }: Instruction, state: UpgradeState): Promise<boolean> {
     const { architecture, isCompiled } = this.#options.running;
     const own = binaries.find((binary) => binary.architecture === architecture);
     if (own === undefined) throw new Error(`there is no program for its processor, ${architecture}`);
@@ -218,7 +218,7 @@ export class Follower {
     else await link(process.execPath, previousProgram).catch(copy);
   }
 
-  async #beginTrial({ wants: side, trialMs }: Order, state: UpgradeState): Promise<undefined> {
+  async #beginTrial({ wants: side, trialMs }: Instruction, state: UpgradeState): Promise<undefined> {
     const trial = { side, path: await this.#stage(state, side), timeMs: trialMs };
     if (this.#signal.aborted) return undefined;
     this.#save({ ...withProblem(state, side, `the node was stopped while it tried the ${side} program`), trial });

@@ -1,6 +1,6 @@
 export { type ObservedNode, observeNodes } from "./nodes.ts";
 export { leadUpgrades, OnDemand, watchUpgrade } from "./on-demand.ts";
-export { inUpgradeOrder, namesOf, orderFor, rollBack } from "./plan.ts";
+export { inUpgradeOrder, namesOf, instructionFor, rollBack } from "./plan.ts";
 export {
   type Binary,
   ChecksumError,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
-import { noticeMs, orderFor, patienceMs, planNode, rollBack, type UpgradeNode, UpgradePlanner } from "./plan.ts";
+import { noticeMs, instructionFor, waitMsMax, planNode, rollBack, type UpgradeNode, UpgradePlanner } from "./plan.ts";
 import { isUnderWay, type NodeReport, type Side, type Upgrade } from "./records.ts";
 
 const begun: Upgrade = {
@@ -64,11 +64,11 @@ class Model {
 
   #act(node: ModelNode): void {
     node.report = node.state;
-    const order = orderFor(this.upgrade, node.name, this.nodes.length);
-    if (order === undefined) return;
-    const { wants } = order;
+    const instruction = instructionFor(this.upgrade, node.name, this.nodes.length);
+    if (instruction === undefined) return;
+    const { wants } = instruction;
     if (wants !== node.state.wants) return void (node.state = { ...node.state, wants, problem: undefined });
-    const action = planNode(order, node.state);
+    const action = planNode(instruction, node.state);
     if (action === "wait") return;
     if (action === "prepare") return void (node.state = { ...node.state, isPrepared: true });
     this.events.push(`${node.name} ${action} ${wants}`);
@@ -132,7 +132,7 @@ describe("an upgrade", () => {
       phase: "failed",
       message: "w is not ready; the new program is not on c, a, w",
     });
-    expect(model.nowMs).toBeGreaterThan(patienceMs);
+    expect(model.nowMs).toBeGreaterThan(waitMsMax);
   });
 
   test("is rolled back on the other nodes if a worker never comes back", () => {

@@ -1,5 +1,5 @@
 /** Decides the next step of an upgrade. Pure: rollout.ts tells the state of the nodes and the time, and stores the result. */
-import { type NodeReport, type Order, type Side, type Upgrade, wantedSide } from "./records.ts";
+import { type NodeReport, type Instruction, type Side, type Upgrade, wantedSide } from "./records.ts";
 
 export interface UpgradeNode {
   readonly name: string;
@@ -10,8 +10,8 @@ export interface UpgradeNode {
 }
 
 /** An upgrade that makes no progress for so long ends, so that it does not go on days later. */
-export const patienceMs = 10 * 60_000;
-/** The time for a node to notice an order, and to stop. */
+export const waitMsMax = 10 * 60_000;
+/** The time for a node to notice an instruction, and to stop. */
 export const noticeMs = 60_000;
 
 export class UpgradePlanner {
@@ -58,7 +58,7 @@ function planPreparation(upgrade: Upgrade, nodes: readonly UpgradeNode[], waited
   if (silent.length > 0 && waitedMs > noticeMs) {
     return fail(`no answer from ${namesOf(silent)} (stopped, too old, or started with --disable upgrade)`);
   }
-  if (waitedMs > patienceMs) return fail(`the new program did not reach ${namesOf(waiting)}`);
+  if (waitedMs > waitMsMax) return fail(`the new program did not reach ${namesOf(waiting)}`);
   return { ...upgrade, message: `copying the new program to ${namesOf(waiting)}` };
 }
 
@@ -80,7 +80,7 @@ function planNextNode(upgrade: Upgrade, nodes: readonly UpgradeNode[], { trouble
   if (obstacle === undefined) {
     return { ...upgrade, step: { node: next.name, action: "try" }, message: `${next.name} starts the ${side} program` };
   }
-  if (waitedMs <= patienceMs) return { ...upgrade, message: `waiting: ${obstacle}` };
+  if (waitedMs <= waitMsMax) return { ...upgrade, message: `waiting: ${obstacle}` };
   return { ...upgrade, phase: "failed", message: `${obstacle}; the ${side} program is not on ${namesOf(left)}` };
 }
 
@@ -136,7 +136,7 @@ export function namesOf(nodes: readonly { readonly name: string }[]): string {
 }
 
 /** Undefined for a node that is left out. In large clusters nodes ask less often: about 200 requests a second in all. */
-export function orderFor(upgrade: Upgrade, name: string, nodeCount: number): Order | undefined {
+export function instructionFor(upgrade: Upgrade, name: string, nodeCount: number): Instruction | undefined {
   const { id, binaries, step, without } = upgrade;
   if (without.includes(name)) return undefined;
   const action = step?.node === name ? step.action : "wait";
@@ -147,8 +147,8 @@ export function orderFor(upgrade: Upgrade, name: string, nodeCount: number): Ord
 /** `keep` and `reject` end a trial. */
 export type NodeAction = "wait" | "prepare" | "try" | "keep" | "reject";
 
-/** What a node does with an order. `report` is its state now. */
-export function planNode({ wants, action }: Order, report: NodeReport): NodeAction {
+/** What a node does with an instruction. `report` is its state now. */
+export function planNode({ wants, action }: Instruction, report: NodeReport): NodeAction {
   if (report.isTrial) {
     if (action === "wait" || !runs(report, wants)) return "reject";
     return action === "keep" ? "keep" : "wait";

@@ -63,14 +63,14 @@ export interface NodeReport {
   readonly isTrial: boolean;
   /** The node has the new program, and has found that it can use it. */
   readonly isPrepared: boolean;
-  /** `wants` of the last order that the node has seen. */
+  /** `wants` of the last instruction that the node has seen. */
   readonly wants: Side;
   /** Why the node cannot prepare, or cannot run what is wanted. */
   readonly problem?: string | undefined;
 }
 
 /** What a node gets while an upgrade is under way. */
-export interface Order {
+export interface Instruction {
   readonly id: string;
   readonly binaries: readonly Binary[];
   readonly wants: Side;

@@ -15,7 +15,7 @@ import { isReason, type NodePool, nodePools, semanticallyEqual } from "#api/inde
 import type { Pod } from "#api/types/core.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
-import { type Change, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
+import { type Change, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 import { isUnschedulable, nodeFor, planScaling, type ScalingPlan, statusAfter } from "./plan.ts";
 import { type Provider, ProviderCalls } from "./provider.ts";
 
@@ -90,7 +90,7 @@ export class NodeAutoscaler {
     const plan = planScaling(facts);
     const pools: NodePool[] = [];
     for (const pool of facts.pools) pools.push(await this.#writeStatus(pool, plan, facts));
-    this.#calls.follow(membersOf(pools), (name) => facts.nodes.has(name));
+    this.#calls.follow(poolMachinesOf(pools), (name) => facts.nodes.has(name));
     await this.#updateNodes(pools, facts);
     for (const pod of plan.evictions) await this.#evict(pod);
     const message = `No pool can add a node for this pod. ${plan.obstacles.join("; ")}`;
@@ -154,7 +154,7 @@ export class NodeAutoscaler {
   }
 
   async #updateNodes(pools: readonly NodePool[], { nodes }: ScalingFacts): Promise<void> {
-    for (const { pool, machine } of membersOf(pools)) {
+    for (const { pool, machine } of poolMachinesOf(pools)) {
       const node = nodes.get(machine.name);
       const wanted = node && nodeFor(pool, machine, node);
       if (wanted === undefined || semanticallyEqual(wanted, node)) continue;

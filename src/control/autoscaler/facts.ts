@@ -43,17 +43,17 @@ export interface Change {
 }
 
 /** A machine with its pool. */
-export interface Member {
+export interface PoolMachine {
   readonly pool: NodePool;
   readonly machine: Machine;
 }
 
 export const machinesOf = ({ status }: NodePool): readonly Machine[] => status?.machines ?? [];
 
-export const membersOf = (pools: readonly NodePool[]): readonly Member[] =>
+export const poolMachinesOf = (pools: readonly NodePool[]): readonly PoolMachine[] =>
   pools.flatMap((pool) => machinesOf(pool).map((machine) => ({ pool, machine })));
 
-export const changeOf = ({ pool, machine }: Member, to: Change["to"], why: string): Change => ({
+export const changeOf = ({ pool, machine }: PoolMachine, to: Change["to"], why: string): Change => ({
   pool: pool.metadata.name!,
   machine,
   to,

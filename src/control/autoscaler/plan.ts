@@ -8,7 +8,7 @@ import {
   setCondition,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type Change, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
+import { type Change, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 import { labelsOf } from "./future-node.ts";
 import { planLifecycle } from "./lifecycle.ts";
 import { planScaleDown, type ScaleDown } from "./scale-down.ts";
@@ -21,12 +21,12 @@ const backoffMs = { first: 30_000, max: 30 * 60_000 };
 const unneededTaint = "kubun.dev/unneeded";
 
 export function planScaling(facts: ScalingFacts): ScalingPlan {
-  const members = membersOf(facts.pools);
-  const changes = members.flatMap((member) => planLifecycle(member, facts) ?? []);
+  const poolMachines = poolMachinesOf(facts.pools);
+  const changes = poolMachines.flatMap((poolMachine) => planLifecycle(poolMachine, facts) ?? []);
   const changed = new Set(changes.map(({ machine }) => machine.name));
   // Pods that the scheduler is about to place take their room first.
   const waiting = facts.pending.filter((pod) => facts.whatIf.place(pod) === undefined && isUnschedulable(pod));
-  const running = members.filter(
+  const running = poolMachines.filter(
     ({ machine }) => !changed.has(machine.name) && !["Starting", "Deleting"].includes(machine.state),
   );
   // Before the future nodes are added: no node is removed for the sake of one that may never come.

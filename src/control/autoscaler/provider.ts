@@ -1,7 +1,7 @@
 /** What creates and deletes machines, and the calls of providers that are under way. */
 import type { Client } from "#api/client/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import type { Member, Outcome } from "./facts.ts";
+import type { PoolMachine, Outcome } from "./facts.ts";
 
 /**
  * After a crash of the leader, a call is repeated with the same machine. `delete` is also called for a machine that was never
@@ -9,15 +9,15 @@ import type { Member, Outcome } from "./facts.ts";
  */
 export interface Provider {
   /** May resolve before the node has joined. */
-  create(member: Member, token: string, signal: AbortSignal): Promise<void>;
-  delete(member: Member, signal: AbortSignal): Promise<void>;
+  create(poolMachine: PoolMachine, token: string, signal: AbortSignal): Promise<void>;
+  delete(poolMachine: PoolMachine, signal: AbortSignal): Promise<void>;
 }
 
 export interface ProviderCallsOptions {
   readonly world: World;
   readonly client: Client;
   readonly provider: Provider;
-  readonly onEnd: (member: Member, outcome: Outcome) => void;
+  readonly onEnd: (poolMachine: PoolMachine, outcome: Outcome) => void;
 }
 
 interface Call {
@@ -43,17 +43,17 @@ export class ProviderCalls {
   }
 
   /** Makes the calls that the states of the machines ask for. `hasJoined`: a machine with this name is a Node. */
-  follow(members: readonly Member[], hasJoined: (name: string) => boolean): void {
-    const names = new Set(members.map(({ machine }) => machine.name));
+  follow(poolMachines: readonly PoolMachine[], hasJoined: (name: string) => boolean): void {
+    const names = new Set(poolMachines.map(({ machine }) => machine.name));
     for (const name of this.#calls.keys()) if (!names.has(name)) this.#calls.delete(name);
-    for (const member of members) {
-      const { name, state } = member.machine;
+    for (const poolMachine of poolMachines) {
+      const { name, state } = poolMachine.machine;
       const call = this.#calls.get(name);
-      if (state === "Starting" && call === undefined && !hasJoined(name)) void this.#call("create", member);
+      if (state === "Starting" && call === undefined && !hasJoined(name)) void this.#call("create", poolMachine);
       if (state !== "Deleting") continue;
       // A creation that goes on could bring the machine back after its deletion.
       if (call?.verb === "create" && call.outcome === undefined) call.abort.abort();
-      else if (call?.verb !== "delete" || this.#isRetryDue(call)) void this.#call("delete", member);
+      else if (call?.verb !== "delete" || this.#isRetryDue(call)) void this.#call("delete", poolMachine);
     }
   }
 
@@ -65,27 +65,29 @@ export class ProviderCalls {
     return outcome?.error !== undefined && this.#options.world.clock.monotonicMs() - endMs >= deleteRetryMs;
   }
 
-  async #call(verb: Outcome["verb"], member: Member): Promise<void> {
+  async #call(verb: Outcome["verb"], poolMachine: PoolMachine): Promise<void> {
     const { world, provider, onEnd } = this.#options;
     const call: Call = { verb, abort: new AbortController() };
     const { signal } = call.abort;
-    this.#calls.set(member.machine.name, call);
-    const cancel: Cancel = world.clock.after(member.pool.spec.startTimeoutSeconds * 1000, () => call.abort.abort());
+    this.#calls.set(poolMachine.machine.name, call);
+    const cancel: Cancel = world.clock.after(poolMachine.pool.spec.startTimeoutSeconds * 1000, () =>
+      call.abort.abort(),
+    );
     try {
       await (verb === "create"
-        ? provider.create(member, await this.#token(member), signal)
-        : provider.delete(member, signal));
+        ? provider.create(poolMachine, await this.#token(poolMachine), signal)
+        : provider.delete(poolMachine, signal));
       call.outcome = { verb };
     } catch (error) {
       call.outcome = { verb, error: signal.aborted ? "it has not finished in time" : (error as Error).message };
     }
     cancel();
     call.endMs = world.clock.monotonicMs();
-    onEnd(member, call.outcome);
+    onEnd(poolMachine, call.outcome);
   }
 
   /** Admits one worker. */
-  async #token({ pool, machine }: Member): Promise<string> {
+  async #token({ pool, machine }: PoolMachine): Promise<string> {
     const settings = { role: "worker", usesMax: 1, ttlMs: pool.spec.startTimeoutSeconds * 1000 };
     const response = await this.#options.client.raw("/kubun/v1/tokens", {
       method: "POST",

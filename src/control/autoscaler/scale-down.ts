@@ -9,7 +9,7 @@ import {
   selectorMatches,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { type Change, changeOf, limitsOf, type Member, type ScalingFacts, secondsSince } from "./facts.ts";
+import { type Change, changeOf, limitsOf, type PoolMachine, type ScalingFacts, secondsSince } from "./facts.ts";
 
 export interface ScaleDown {
   readonly changes: readonly Change[];
@@ -26,7 +26,7 @@ const drainSecondsMax = 600;
 /** After so many nodes whose pods fit nowhere else, the fuller ones are not tried. */
 const misfitsMax = 30;
 
-interface Candidate extends Member {
+interface Candidate extends PoolMachine {
   readonly node: Node;
   /** Those that would have to move. */
   readonly pods: readonly Pod[];
@@ -34,10 +34,10 @@ interface Candidate extends Member {
   readonly percent: number;
 }
 
-/** `members`: the machines that have a Node. Each one that can go counts as gone for the next. */
-export function planScaleDown(facts: ScalingFacts, members: readonly Member[]): ScaleDown {
-  const candidates = members.map((member) => candidateOf(member, facts)).sort(compareCandidates);
-  const sizes = new Map([...Map.groupBy(members, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
+/** `poolMachines`: the machines that have a Node. Each one that can go counts as gone for the next. */
+export function planScaleDown(facts: ScalingFacts, poolMachines: readonly PoolMachine[]): ScaleDown {
+  const candidates = poolMachines.map((poolMachine) => candidateOf(poolMachine, facts)).sort(compareCandidates);
+  const sizes = new Map([...Map.groupBy(poolMachines, ({ pool }) => pool)].map(([pool, { length }]) => [pool, length]));
   const changes = [] as Change[];
   const evictions = [] as Pod[];
   const kept = new Map<string, string>();
@@ -146,15 +146,15 @@ function moveAway({ node, machine }: Candidate, { whatIf }: ScalingFacts): strin
   return `the pod ${keyOf(misfit)} fits on no other node`;
 }
 
-function candidateOf(member: Member, { nodes, whatIf }: ScalingFacts): Candidate {
-  const node = nodes.get(member.machine.name)!;
-  const pods = whatIf.podsOn(member.machine.name).filter((pod) => !staysWithNode(pod));
+function candidateOf(poolMachine: PoolMachine, { nodes, whatIf }: ScalingFacts): Candidate {
+  const node = nodes.get(poolMachine.machine.name)!;
+  const pods = whatIf.podsOn(poolMachine.machine.name).filter((pod) => !staysWithNode(pod));
   const requests = pods.map(({ spec }) => aggregateRequests(spec!));
   const percents = ["cpu", "memory"].map((name) => {
     const requested = requests.reduce((sum, each) => sum + Number(each.get(name)?.nanos ?? 0n), 0);
     return (100 * requested) / Math.max(1, Number(parseQuantity(node.status?.allocatable?.[name] ?? "0").nanos));
   });
-  return { ...member, node, pods, percent: Math.max(...percents) };
+  return { ...poolMachine, node, pods, percent: Math.max(...percents) };
 }
 
 /** Pods of DaemonSets, and static pods. */

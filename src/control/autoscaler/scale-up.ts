@@ -1,7 +1,7 @@
 /** Which pools grow for the pods that fit on no node. Pure. */
 import { aggregateRequests, type NodePool, parseTime } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Change, limitsOf, machinesOf, membersOf, type ScalingFacts } from "./facts.ts";
+import { type Change, limitsOf, machinesOf, poolMachinesOf, type ScalingFacts } from "./facts.ts";
 import { hostsOf } from "./hosts.ts";
 import { addFutureNode } from "./future-node.ts";
 
@@ -22,7 +22,7 @@ export function planScaleUp(facts: ScalingFacts, waiting: readonly Pod[]): Scale
   const { pools } = facts;
   const growth = new Growth(facts);
   let rest = largestFirst(waiting);
-  for (const { pool, machine } of membersOf(pools)) {
+  for (const { pool, machine } of poolMachinesOf(pools)) {
     if (machine.state === "Starting") rest = without(rest, [fill(facts, pool, machine.name, rest)]);
   }
   for (const pool of pools) {
@@ -78,7 +78,7 @@ class Growth {
 
   constructor({ pools, nowMs }: ScalingFacts) {
     this.#nowMs = nowMs;
-    this.#usedHosts = new Set(membersOf(pools).map(({ machine }) => machine.host));
+    this.#usedHosts = new Set(poolMachinesOf(pools).map(({ machine }) => machine.host));
   }
 
   add(pool: NodePool, { name, pods }: NewNode, why: string): void {

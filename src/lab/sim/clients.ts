@@ -19,7 +19,7 @@ export interface ClientOptions {
 }
 
 /** Longer than any member may wait for others and be paused meanwhile, so every living member answers in this time. */
-const patienceMs = 30_000;
+const callTimeoutMs = 30_000;
 /** Name of the client that checks at the end whether members serve requests. */
 export const probe = "probe";
 const encoder = new TextEncoder();
@@ -105,8 +105,8 @@ export class Clients {
     this.operations.push(operation);
     const answer =
       asked.type === "txn"
-        ? toAnswer("txn", await cluster.call(machine, patienceMs, ({ storage }) => storage.txn(asked.request)))
-        : toAnswer("range", await cluster.call(machine, patienceMs, ({ storage }) => storage.range(asked.request)));
+        ? toAnswer("txn", await cluster.call(machine, callTimeoutMs, ({ storage }) => storage.txn(asked.request)))
+        : toAnswer("range", await cluster.call(machine, callTimeoutMs, ({ storage }) => storage.range(asked.request)));
     operation.answer = answer;
     if (answer.type !== "unknown") operation.returnedMs = timeline.nowMs;
     return answer;
@@ -290,14 +290,14 @@ export class Clients {
       const last = this.#anyMachine(random);
       if (last === undefined || random.chance(0.5)) continue;
       lease.revokedMs = timeline.nowMs;
-      await cluster.call(last, patienceMs, ({ storage }) => storage.leaseRevoke(id));
+      await cluster.call(last, callTimeoutMs, ({ storage }) => storage.leaseRevoke(id));
     }
   }
 
   async #renew(lease: LeaseRecord, machine: Machine, ask: (member: Member) => Promise<unknown>): Promise<boolean> {
     const { timeline, cluster } = this.#options;
     const invokedMs = timeline.nowMs;
-    const outcome = await cluster.call(machine, patienceMs, ask);
+    const outcome = await cluster.call(machine, callTimeoutMs, ask);
     if (outcome.type === "done") lease.renewals.push({ invokedMs, returnedMs: timeline.nowMs });
     return (
       outcome.type === "done" ||

@@ -1,7 +1,7 @@
 /**
  * An authority, also while another one replaces it. Its certificates and its private keys are each a list of PEM texts in
  * one file, `<name>.crt` and `<name>.key`. All certificates are trusted. The order says which authority signs, so each
- * step of a replacement is one written file.
+ * step of a rotation is one written file.
  */
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
 import type { KeyPair } from "./certificate.ts";

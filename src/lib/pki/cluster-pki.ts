@@ -14,7 +14,7 @@ import {
 } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
 import type { PkiFolder } from "./folder.ts";
-import { type AuthorityTexts, replaceAuthority, type ReplacementStep } from "./replace-authority.ts";
+import { type AuthorityTexts, rotateAuthority, type RotationStep } from "./rotate-authority.ts";
 
 export interface ClusterPki {
   /** Signs servers and clients of the cluster. */
@@ -174,23 +174,20 @@ export async function createSuccessor(name: AuthorityName | typeof tokenKeyName,
 }
 
 /**
- * Takes one step in the replacement of an authority. `next` without a key: the key is in the files already. Returns false
+ * Takes one step in the rotation of an authority. `next` without a key: the key is in the files already. Returns false
  * when it is not.
  */
-export function replaceAuthorityFiles(
+export function rotateAuthorityFiles(
   folder: PkiFolder,
   name: AuthorityName | typeof tokenKeyName,
-  {
-    next,
-    step,
-  }: { readonly next: Partial<KeyPair> & { readonly certificate: string }; readonly step: ReplacementStep },
+  { next, step }: { readonly next: Partial<KeyPair> & { readonly certificate: string }; readonly step: RotationStep },
 ): boolean {
   const files = new PkiFiles(folder, 0);
   const present = files.authorityTexts(name);
   const key = next.key ?? splitPem(present.keys).find((each) => fingerprintOf(each) === ownerOf(next.certificate));
   if (key === undefined) return false;
   const certificate = name === tokenKeyName ? "" : next.certificate;
-  files.writeAuthority(name, present, replaceAuthority(present, { certificate, key }, step));
+  files.writeAuthority(name, present, rotateAuthority(present, { certificate, key }, step));
   return true;
 }
 

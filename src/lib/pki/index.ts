@@ -22,12 +22,12 @@ export {
   frontProxyName,
   loadOrCreateClusterPki,
   renewBeforeDays,
-  replaceAuthorityFiles,
+  rotateAuthorityFiles,
   restoreAuthorityFiles,
   writeAuthorityFiles,
 } from "./cluster-pki.ts";
 export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
 export { type CertificateFacts, describeAll, describeCertificate, publicKeyIn } from "./describe.ts";
-export type { ReplacementStep } from "./replace-authority.ts";
+export type { RotationStep } from "./rotate-authority.ts";
 export { seal, unseal } from "./seal.ts";
 export { openPkiFolder, type PkiFolder } from "./folder.ts";

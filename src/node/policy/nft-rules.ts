@@ -15,7 +15,7 @@ import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.
 import { type Element, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
 import { type Direction, directions, type SetDefinition } from "./allowances.ts";
 import {
-  type Member,
+  type SetElement,
   type NamedSet,
   nodesSet,
   type PlannedChain,
@@ -215,9 +215,9 @@ const loadPort = (into: number): Expression[] => [
   nft.loadTuple("sourcePort", "reply", into + 1),
 ];
 
-const memberElement = (member: Member): Element => ({ key: memberKey(member) });
+const memberElement = (member: SetElement): Element => ({ key: memberKey(member) });
 
-function memberKey({ address, port }: Member): Uint8Array {
+function memberKey({ address, port }: SetElement): Uint8Array {
   const key = ipBytes(address);
   if (!port) return key;
   return concatBytes([key, portKey((BigInt(protocolNumbers[port.protocol]) << 16n) | BigInt(port.number))]);

@@ -17,7 +17,7 @@ import { canonicalIpsOf, cidrContains, type IpFamily, parseCidr, parseIp } from 
 import { type Direction, directions } from "./allowances.ts";
 import { podFactsOf } from "./pod-facts.ts";
 import {
-  type Member,
+  type SetElement,
   type NamedSet,
   type PlannedChain,
   type PlannedSet,
@@ -113,7 +113,7 @@ class Table {
   }
 }
 
-const textOf = ({ address, port }: Member): string => `${address} ${port?.protocol} ${port?.number}`;
+const textOf = ({ address, port }: SetElement): string => `${address} ${port?.protocol} ${port?.number}`;
 
 /** The API's rules, word by word, without any precomputation. */
 class Cluster {

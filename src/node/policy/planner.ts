@@ -23,7 +23,7 @@ import type { PodFacts } from "./pod-facts.ts";
 import type { Protocol } from "./protocol.ts";
 
 /** An address, or an address with a port. */
-export interface Member {
+export interface SetElement {
   readonly address: string;
   readonly port?: { readonly protocol: Protocol; readonly number: number };
 }
@@ -35,7 +35,7 @@ export interface NamedSet {
 
 export interface PlannedSet extends NamedSet {
   /** None if `definition` has fixed ranges. */
-  readonly members: readonly Member[];
+  readonly members: readonly SetElement[];
 }
 
 /** Connections that no rule allows are refused. */
@@ -54,8 +54,8 @@ export interface RuleChange {
   readonly newChains: readonly PlannedChain[];
   readonly members: readonly {
     readonly set: string;
-    readonly removed: readonly Member[];
-    readonly added: readonly Member[];
+    readonly removed: readonly SetElement[];
+    readonly added: readonly SetElement[];
   }[];
   readonly pods: readonly {
     readonly address: string;
@@ -78,7 +78,7 @@ interface KnownPolicy extends CompiledPolicy {
 interface SetState extends NamedSet {
   /** By member: the number of pods that have it. For a short time, two pods may have one address. */
   readonly counts: Map<string, number>;
-  readonly members: ChangeMap<Member>;
+  readonly members: ChangeMap<SetElement>;
   /** Rules that use it. */
   uses: number;
   isNew: boolean;
@@ -108,7 +108,7 @@ export class PolicyPlanner {
   readonly #owners = new Map<string, PodFacts>();
   readonly #isolated = new ChangeMap<IsolationState>(isSameIsolation);
   /** By address: the nodes of the cluster. */
-  readonly #nodes = new ChangeMap<Member>(isSameMember);
+  readonly #nodes = new ChangeMap<SetElement>(isSameMember);
   /** By direction and policies. */
   readonly #chains = new Map<string, ChainState>();
   /** By key of the definition. */
@@ -347,7 +347,7 @@ function count(set: SetState, definition: PodAddresses | NamedPorts, pod: PodFac
   }
 }
 
-function membersOf(definition: PodAddresses | NamedPorts, pod: PodFacts): readonly Member[] {
+function membersOf(definition: PodAddresses | NamedPorts, pod: PodFacts): readonly SetElement[] {
   if (definition.type === "pods") {
     return selectorMatches(definition.podSelector, pod.labels) ? pod.addresses.map((address) => ({ address })) : [];
   }

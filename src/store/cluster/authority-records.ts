@@ -1,5 +1,5 @@
 /**
- * The certificates of the cluster's nodes, and the replacement of authorities. All of it is public, except the keys, which
+ * The certificates of the cluster's nodes, and the rotation of authorities. All of it is public, except the keys, which
  * are encrypted for their servers.
  */
 import type { Storage } from "#store/mvcc/index.ts";
@@ -16,21 +16,21 @@ export const authorities = [
 ] as const;
 export type AuthorityName = (typeof authorities)[number];
 
-/** See `replacementSteps` in lib/pki. */
-export type ReplacementStep = "trust" | "sign" | "serve" | "remove";
+/** See `rotationSteps` in lib/pki. */
+export type RotationStep = "trust" | "sign" | "serve" | "remove";
 
 export interface AuthorityRecord {
   readonly name: AuthorityName;
   /** Fingerprint of the newest authority. */
   readonly newest: string;
   /** Absent when no other authority is trusted. */
-  readonly replacement?: Replacement;
+  readonly replacement?: Rotation;
   /** From the first authority that was replaced to the newest. */
-  readonly successions: readonly Succession[];
+  readonly successions: readonly RotationProof[];
 }
 
-export interface Replacement {
-  readonly step: ReplacementStep;
+export interface Rotation {
+  readonly step: RotationStep;
   readonly startedMs: number;
   /** Begin of the step. */
   readonly stepMs: number;
@@ -45,15 +45,15 @@ export interface Replacement {
 }
 
 /** Whoever trusts `before` can trust `after`. Certificates or public keys, PEM. */
-export interface Succession {
+export interface RotationProof {
   readonly before: string;
   readonly after: string;
-  /** Signature of `successionText` by the key of `before`, base64. */
+  /** Signature of `rotationText` by the key of `before`, base64. */
   readonly proof: string;
 }
 
 /** Both are fingerprints. */
-export const successionText = (before: string, after: string): string =>
+export const rotationText = (before: string, after: string): string =>
   `the authority ${before} is replaced by ${after}`;
 
 /** What a node says about its certificates. */

@@ -5,7 +5,7 @@ export {
   certificatesKey,
   readAuthorities,
   readCertificates,
-  successionText,
+  rotationText,
 } from "./authority-records.ts";
 export type {
   AuthorityName,
@@ -13,12 +13,12 @@ export type {
   KnownAuthority,
   NodeCertificate,
   NodeCertificates,
-  Replacement,
-  ReplacementStep,
-  Succession,
+  Rotation,
+  RotationStep,
+  RotationProof,
 } from "./authority-records.ts";
-export { planReplacement } from "./replacement-plan.ts";
-export type { ReplacementPlan } from "./replacement-plan.ts";
+export { planRotation } from "./rotation-plan.ts";
+export type { RotationPlan } from "./rotation-plan.ts";
 export { LeaseElection, TermElection } from "./election.ts";
 export type { LeaderCallbacks, Election } from "./election.ts";
 export { JoinRefusal, JoinService, type NodeState, serverAddresses } from "./join.ts";

@@ -1,6 +1,6 @@
 /** Requests between nodes, below `/kubun/v1/` on the port of the API server. */
 import type { IpFamily } from "#lib/base/index.ts";
-import type { AuthorityName, Succession } from "./authority-records.ts";
+import type { AuthorityName, RotationProof } from "./authority-records.ts";
 import type { NodeRecord, WorkerKeys } from "./records.ts";
 import type { TokenRole } from "./token.ts";
 
@@ -63,7 +63,7 @@ export const joinText = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): st
 /** What workers have to know about authorities. All of it is public. */
 export interface PublicAuthorities {
   readonly authorities: Readonly<Partial<Record<AuthorityName, PublicAuthority>>>;
-  readonly successions: readonly Succession[];
+  readonly successions: readonly RotationProof[];
   /** Of the cluster, the primary one first. A node that joins chooses its address by them. Default: IPv4. */
   readonly ipFamilies?: readonly IpFamily[];
 }

@@ -4,10 +4,10 @@
  */
 import type {
   Moment,
-  PastKeyValue,
-  PastRangeRequest,
-  PastRangeResponse,
-  PastVersion,
+  HistoryKeyValue,
+  HistoryRangeRequest,
+  HistoryRangeResponse,
+  HistoryVersion,
   PointInTime,
 } from "#store/mvcc/index.ts";
 import type { Change, ResolvedMoment } from "./archive/archive.ts";
@@ -16,11 +16,11 @@ export interface ArchiveClient {
   newest(): Promise<Moment | undefined>;
   clear(): Promise<void>;
   append(changes: readonly Change[], moments: readonly Moment[]): Promise<void>;
-  addListed(listed: readonly PastKeyValue[]): Promise<void>;
+  addListed(listed: readonly HistoryKeyValue[]): Promise<void>;
   endListing(moment: Moment): Promise<void>;
   resolve(at: PointInTime): Promise<ResolvedMoment>;
-  range(request: PastRangeRequest): Promise<PastRangeResponse>;
-  versions(request: { readonly key: string; readonly limit: number }): Promise<readonly PastVersion[]>;
+  range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
+  versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
   maintain(nowMs: number): Promise<boolean>;
   close(): Promise<void>;
 }

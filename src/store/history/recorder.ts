@@ -10,12 +10,12 @@
  */
 import type { Cancel, World } from "#lib/base/index.ts";
 import {
-  PastError,
+  HistoryError,
   type Moment,
-  type Past,
-  type PastRangeRequest,
-  type PastRangeResponse,
-  type PastVersion,
+  type History,
+  type HistoryRangeRequest,
+  type HistoryRangeResponse,
+  type HistoryVersion,
   type PointInTime,
   type Storage,
   type StorageError,
@@ -52,7 +52,7 @@ const closingMsMax = 2_000;
 const maintainMs = 60_000;
 const listPageKeys = 500;
 
-export class HistoryRecorder implements Past {
+export class HistoryRecorder implements History {
   readonly #options: HistoryRecorderOptions;
   readonly #world: World;
   #archive: ArchiveClient | undefined;
@@ -125,26 +125,26 @@ export class HistoryRecorder implements Past {
     const { storage } = this.#options;
     const nowMs = this.#world.clock.now();
     if ("timeMs" in at ? at.timeMs > nowMs : at.revision > storage.revision) {
-      throw new PastError("Future", "timeMs" in at ? "that time is still to come" : "there is no such revision yet");
+      throw new HistoryError("Future", "timeMs" in at ? "that time is still to come" : "there is no such revision yet");
     }
     const found = await (await this.#current()).resolve(at);
     if (found.type === "moment") return found.moment;
     const { oldest } = found;
     if (found.type === "gap") {
-      throw new PastError(
+      throw new HistoryError(
         "Gap",
         "this server did not run at that time, and the store had compacted those revisions when it came back",
         oldest,
       );
     }
-    throw new PastError("TooOld", "the history does not reach back that far", oldest);
+    throw new HistoryError("TooOld", "the history does not reach back that far", oldest);
   }
 
-  async range(request: PastRangeRequest): Promise<PastRangeResponse> {
+  async range(request: HistoryRangeRequest): Promise<HistoryRangeResponse> {
     return (await this.#current()).range(request);
   }
 
-  async versions(request: { readonly key: string; readonly limit: number }): Promise<readonly PastVersion[]> {
+  async versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]> {
     return (await this.#current()).versions(request);
   }
 
@@ -152,7 +152,7 @@ export class HistoryRecorder implements Past {
   async #current(): Promise<ArchiveClient> {
     if (this.#watch !== undefined) await this.#flush();
     if (this.#archive === undefined || this.#watch === undefined) {
-      throw new PastError("Unavailable", `the history of this server cannot be read: ${this.#unavailableReason}`);
+      throw new HistoryError("Unavailable", `the history of this server cannot be read: ${this.#unavailableReason}`);
     }
     return this.#archive;
   }

@@ -25,15 +25,15 @@ export type {
   WatchRequest,
   WatchSink,
 } from "./storage.ts";
-export { PastError } from "./past.ts";
+export { HistoryError } from "./history.ts";
 export type {
   Moment,
-  Past,
-  PastKeyValue,
-  PastRangeRequest,
-  PastRangeResponse,
-  PastVersion,
+  History,
+  HistoryKeyValue,
+  HistoryRangeRequest,
+  HistoryRangeResponse,
+  HistoryVersion,
   PointInTime,
-} from "./past.ts";
+} from "./history.ts";
 export { Store } from "./store.ts";
 export type { Lease, StoreExport } from "./store.ts";

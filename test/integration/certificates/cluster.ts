@@ -3,16 +3,16 @@
  * node. Connections are verified as TLS does it, but at the time of the node's own clock.
  */
 import { join } from "node:path";
-import { hurryReplacements, replaceAuthorities } from "#cluster/api/authority-handlers.ts";
+import { hurryRotations, rotateAuthorities } from "#cluster/api/authority-handlers.ts";
 import type { ClusterCall } from "#cluster/api/cluster-call.ts";
 import { workerFiles } from "#cluster/api/join-files.ts";
 import { renewCertificates, sendAuthority } from "#cluster/api/join-handlers.ts";
 import { putCertificates } from "#cluster/certificates/certificate-list.ts";
 import type { CertificateSource } from "#cluster/certificates/certificate-source.ts";
 import { describeNode } from "#cluster/certificates/node-certificates.ts";
-import { takeNextSteps } from "#cluster/certificates/replacement-task.ts";
+import { takeNextSteps } from "#cluster/certificates/rotation-task.ts";
 import { type ServerIdentity, updateAuthorities } from "#cluster/certificates/server-authorities.ts";
-import { followSuccessions } from "#cluster/certificates/successions.ts";
+import { followRotations } from "#cluster/certificates/rotation-proofs.ts";
 import { renewWorkerCertificates } from "#cluster/certificates/worker-certificates.ts";
 import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
 import { writePrivate } from "#lib/base/io.ts";
@@ -88,13 +88,13 @@ export class CertificateCluster {
 
   async replace(...names: readonly string[]): Promise<void> {
     const body = new TextEncoder().encode(JSON.stringify({ names, overlapMs: 60_000 }));
-    await replaceAuthorities(this.anyServer().call("/kubun/v1/authorities", body));
+    await rotateAuthorities(this.anyServer().call("/kubun/v1/authorities", body));
   }
 
   /** The replacements under way do not wait for these nodes. */
   async exclude(...without: readonly string[]): Promise<void> {
     const body = new TextEncoder().encode(JSON.stringify({ without }));
-    await hurryReplacements(this.anyServer().call("/kubun/v1/authorities", body));
+    await hurryRotations(this.anyServer().call("/kubun/v1/authorities", body));
   }
 
   /** What the leader does every few seconds. */
@@ -191,7 +191,7 @@ abstract class TestNode {
       renew: async (request, trusted) => {
         const server = choose();
         const { successions } = await authorities();
-        const own: End = { certificate: "", trusted: followSuccessions(trusted, successions), nowMs: this.now() };
+        const own: End = { certificate: "", trusted: followRotations(trusted, successions), nowMs: this.now() };
         const { certificate } = server.pki.apiServer;
         if (!accepts(own, { ...own, certificate })) throw new Error(`${server.name} is not trusted`);
         return ask(server, "/kubun/v1/certificates", new TextEncoder().encode(JSON.stringify(request)));

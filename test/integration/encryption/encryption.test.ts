@@ -139,7 +139,7 @@ test("the history has the encrypted values, and shows plain ones", async () => {
   });
   await history.start();
   const encryption = await cluster.start("m1");
-  await using api = await serve(encryption, { past: encryption.past(history) });
+  await using api = await serve(encryption, { history: encryption.history(history) });
   const created = await api.call("POST", secrets, secret("a"));
   await api.call("PATCH", `${secrets}/a`, { data: { password: "bmV3" } }, mergePatch);
   const at = created.body.metadata.resourceVersion;

@@ -2,11 +2,11 @@
  * The keys of one issuer: found by its discovery document, fetched in the background until there are some, and again
  * when a token has been signed with an unknown one.
  *
- * No request waits longer than `patienceMs` for an issuer, and only requests with its tokens wait at all.
+ * No request waits longer than `waitMsMax` for an issuer, and only requests with its tokens wait at all.
  */
 import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import type { Transport } from "../../outbound/http-transport.ts";
-import { exchange } from "../../outbound/exchange.ts";
+import { sendBuffered } from "../../outbound/send-buffered.ts";
 import { atUrl } from "../../outbound/target.ts";
 import { parseAnswer } from "../../outbound/webhook-client.ts";
 import { TokenError } from "../token-authenticator.ts";
@@ -15,7 +15,7 @@ import type { JwtIssuer } from "./issuer.ts";
 import { type KeySet, readKeySet } from "./signature.ts";
 
 const answerWithinMs = 10_000;
-const patienceMs = 5_000;
+const waitMsMax = 5_000;
 const retryMs = 10_000;
 /** Between two fetches. Tokens with unknown keys cost an attacker nothing. */
 const pauseMs = 1_000;
@@ -61,7 +61,7 @@ export class IssuerKeys {
 
   async #waitForKeys(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#world.clock.after(patienceMs, resolve);
+    const cancel = this.#world.clock.after(waitMsMax, resolve);
     await Promise.race([this.#refresh(), promise]);
     cancel();
   }
@@ -104,7 +104,7 @@ export class IssuerKeys {
 
   async #get(url: string): Promise<unknown> {
     const { certificateAuthority } = this.#issuer;
-    const answer = await exchange(this.#world, this.#transport, {
+    const answer = await sendBuffered(this.#world, this.#transport, {
       ...atUrl(url),
       method: "GET",
       headers: [["accept", "application/json"]],

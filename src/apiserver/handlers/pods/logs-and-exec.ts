@@ -2,7 +2,7 @@
 import { ApiError, badRequest, methodNotAllowed, type KubeObject, type Subresource } from "#api/index.ts";
 import type { Pod, PodExecOptions, PodPortForwardOptions } from "#api/types/core.v1.ts";
 import type { RequestContext } from "../../context.ts";
-import { readText } from "../../outbound/exchange.ts";
+import { readText } from "../../outbound/send-buffered.ts";
 import { isTrue } from "../../request-info.ts";
 import { kubeletOn, reachKubelet } from "./kubelet-target.ts";
 import { logQueryOf } from "./log-options.ts";

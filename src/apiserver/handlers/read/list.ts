@@ -1,7 +1,7 @@
 /** LIST: from the cache, or from the store if the request names an exact revision. */
 import { ApiError, badRequest, expired, invalid, type FieldError } from "#api/index.ts";
 import type { ListMeta } from "#api/types/meta.v1.ts";
-import type { PastRangeResponse, RangeRequest } from "#store/mvcc/index.ts";
+import type { HistoryRangeResponse, RangeRequest } from "#store/mvcc/index.ts";
 import { StorageError } from "#store/mvcc/index.ts";
 import { CacheEntry } from "../../cache/entry.ts";
 import { convertEntries } from "../../cache/custom-conversion.ts";
@@ -16,7 +16,7 @@ import { decodeContinue, encodeContinue } from "./continue-token.ts";
 /** The store or its history. */
 export interface RangeReader {
   readonly revision: number;
-  range(request: RangeRequest): Promise<PastRangeResponse>;
+  range(request: RangeRequest): Promise<HistoryRangeResponse>;
 }
 
 export interface ListRequest {
@@ -126,7 +126,7 @@ async function listAt(request: ListRequest, at: ListAt): Promise<ListAnswer> {
   }
 }
 
-async function readPage(request: ListRequest, ask: RangeRequest, isContinued: boolean): Promise<PastRangeResponse> {
+async function readPage(request: ListRequest, ask: RangeRequest, isContinued: boolean): Promise<HistoryRangeResponse> {
   const { definition } = request.selection;
   try {
     const page = await request.storage.range(ask);

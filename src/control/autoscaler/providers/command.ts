@@ -1,21 +1,21 @@
 /** A program of the administrator creates and deletes the machines. */
 import { join } from "node:path";
-import type { Member } from "../facts.ts";
+import type { PoolMachine } from "../facts.ts";
 import type { Provider } from "../provider.ts";
 import { joinArguments, type ProviderSettings, run } from "./join.ts";
 
 export function commandProvider(settings: ProviderSettings): Provider {
-  function call(verb: string, { pool, machine }: Member, signal: AbortSignal, env: Record<string, string> = {}) {
+  function call(verb: string, { pool, machine }: PoolMachine, signal: AbortSignal, env: Record<string, string> = {}) {
     const { name, args = [] } = pool.spec.provider.command!;
     const command = [join(settings.folder, name), verb, machine.name, ...args];
     return run(command, { signal, env: { KUBUN_POOL: pool.metadata.name!, ...env } });
   }
   return {
-    create: (member, token, signal) =>
-      call("create", member, signal, {
+    create: (poolMachine, token, signal) =>
+      call("create", poolMachine, signal, {
         KUBUN_TOKEN: token,
-        KUBUN_ARGUMENTS: joinArguments(settings, member).join(" "),
+        KUBUN_ARGUMENTS: joinArguments(settings, poolMachine).join(" "),
       }),
-    delete: (member, signal) => call("delete", member, signal),
+    delete: (poolMachine, signal) => call("delete", poolMachine, signal),
   };
 }

@@ -1,6 +1,6 @@
 /** The providers of machines. A new one is a file, a line here, and a field of `spec.provider`. */
 import type { NodePoolSpec } from "#api/index.ts";
-import type { Member } from "../facts.ts";
+import type { PoolMachine } from "../facts.ts";
 import type { Provider } from "../provider.ts";
 import { commandProvider } from "./command.ts";
 import type { ProviderSettings } from "./join.ts";
@@ -18,9 +18,10 @@ export function createProviders(settings: ProviderSettings): Provider {
     ssh: sshProvider(settings),
     local: localProvider(settings),
   };
-  const of = ({ pool }: Member): Provider => providers[Object.keys(pool.spec.provider)[0] as keyof typeof providers];
+  const of = ({ pool }: PoolMachine): Provider =>
+    providers[Object.keys(pool.spec.provider)[0] as keyof typeof providers];
   return {
-    create: (member, token, signal) => of(member).create(member, token, signal),
-    delete: (member, signal) => of(member).delete(member, signal),
+    create: (poolMachine, token, signal) => of(poolMachine).create(poolMachine, token, signal),
+    delete: (poolMachine, signal) => of(poolMachine).delete(poolMachine, signal),
   };
 }

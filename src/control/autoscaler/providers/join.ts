@@ -1,5 +1,5 @@
 /** How a new machine joins the cluster, and how providers run programs. */
-import type { Member } from "../facts.ts";
+import type { PoolMachine } from "../facts.ts";
 
 export interface ProviderSettings {
   /** `<data-dir>/providers`: programs, keys and tokens that pools name, and the data of local machines. */
@@ -11,7 +11,7 @@ export interface ProviderSettings {
 }
 
 /** The arguments of `agent`, without the token. None has a space or a character that a shell would interpret. */
-export function joinArguments({ server }: ProviderSettings, { pool, machine }: Member): readonly string[] {
+export function joinArguments({ server }: ProviderSettings, { pool, machine }: PoolMachine): readonly string[] {
   const taints = (pool.spec.taints ?? []).flatMap(({ key, value = "", effect }) => [
     "--taint",
     `${key}=${value}:${effect}`,

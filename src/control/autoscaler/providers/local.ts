@@ -23,13 +23,13 @@ const agentOf = (settings: Settings, name: string) => ({
 export function localProvider(settings: ProviderSettings): Provider {
   const wiring = new Semaphore(1);
   return {
-    async create(member, token, signal) {
-      const { name, host = "" } = member.machine;
+    async create(poolMachine, token, signal) {
+      const { name, host = "" } = poolMachine.machine;
       if (!Bun.which("ip")) throw new Error("the program ip is missing; install iproute2");
       await wiring.run(() => run(["sh", "-e"], { input: connectScript(name, host), signal }));
       masquerade();
-      const pods = ["--max-pods", String(member.pool.spec.capacity["pods"] ?? 110)];
-      const input = startScript(agentOf(settings, name), [...joinArguments(settings, member), ...pods], token);
+      const pods = ["--max-pods", String(poolMachine.pool.spec.capacity["pods"] ?? 110)];
+      const input = startScript(agentOf(settings, name), [...joinArguments(settings, poolMachine), ...pods], token);
       await run(["sh", "-e"], { input, signal });
     },
     delete: ({ machine }, signal) => run(["sh", "-e"], { input: removeScript(settings, machine.name), signal }),

@@ -1,7 +1,7 @@
 /** Machines of a list, which have the program `agent`. They are woken by LAN, and get their commands over SSH. */
 import { createSocket } from "node:dgram";
 import { join } from "node:path";
-import type { Member } from "../facts.ts";
+import type { PoolMachine } from "../facts.ts";
 import type { Provider } from "../provider.ts";
 import { joinArguments, type ProviderSettings, run, startScript, stopScript } from "./join.ts";
 
@@ -11,7 +11,7 @@ const wakePort = 9;
 
 export function sshProvider(settings: ProviderSettings): Provider {
   /** The script is the input of the remote shell, so no process has the token in its arguments. */
-  function ssh({ pool, machine }: Member, script: string, signal: AbortSignal): Promise<void> {
+  function ssh({ pool, machine }: PoolMachine, script: string, signal: AbortSignal): Promise<void> {
     const { user, keyFile } = pool.spec.provider.ssh!;
     const options = ["BatchMode=yes", "ConnectTimeout=5", "LogLevel=ERROR", "StrictHostKeyChecking=accept-new"];
     const command = [
@@ -27,31 +27,35 @@ export function sshProvider(settings: ProviderSettings): Provider {
     return run(command, { input: script, signal });
   }
 
-  const macOf = ({ pool, machine }: Member): string | undefined =>
+  const macOf = ({ pool, machine }: PoolMachine): string | undefined =>
     pool.spec.provider.ssh!.machines.find(({ host }) => host === machine.host)?.mac;
 
-  const answers = (member: Member, signal: AbortSignal): Promise<boolean> =>
-    ssh(member, "true", signal).then(
+  const answers = (poolMachine: PoolMachine, signal: AbortSignal): Promise<boolean> =>
+    ssh(poolMachine, "true", signal).then(
       () => true,
       () => false,
     );
 
   return {
-    async create(member, token, signal) {
-      const mac = macOf(member);
-      while (mac !== undefined && !(await answers(member, signal))) {
+    async create(poolMachine, token, signal) {
+      const mac = macOf(poolMachine);
+      while (mac !== undefined && !(await answers(poolMachine, signal))) {
         signal.throwIfAborted();
         await wake(mac);
         await Bun.sleep(retryMs);
       }
       // The machine may have the files of an earlier node, which could not be removed then.
-      await ssh(member, stopScript(remote) + startScript(remote, joinArguments(settings, member), token), signal);
+      await ssh(
+        poolMachine,
+        stopScript(remote) + startScript(remote, joinArguments(settings, poolMachine), token),
+        signal,
+      );
     },
-    async delete(member, signal) {
+    async delete(poolMachine, signal) {
       // It is switched off or broken. The deletion of its Node shuts it out.
-      if (!(await answers(member, signal))) return signal.throwIfAborted();
-      const powerOff = macOf(member) ? "\nsetsid sh -c 'sleep 1; poweroff' >/dev/null 2>&1 </dev/null &" : "";
-      await ssh(member, stopScript(remote) + powerOff, signal);
+      if (!(await answers(poolMachine, signal))) return signal.throwIfAborted();
+      const powerOff = macOf(poolMachine) ? "\nsetsid sh -c 'sleep 1; poweroff' >/dev/null 2>&1 </dev/null &" : "";
+      await ssh(poolMachine, stopScript(remote) + powerOff, signal);
     },
   };
 }

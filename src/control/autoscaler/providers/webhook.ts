@@ -1,11 +1,11 @@
 /** A server of the administrator creates and deletes the machines. */
 import { join } from "node:path";
-import type { Member } from "../facts.ts";
+import type { PoolMachine } from "../facts.ts";
 import type { Provider } from "../provider.ts";
 import { joinArguments, type ProviderSettings } from "./join.ts";
 
 export function webhookProvider(settings: ProviderSettings): Provider {
-  async function post({ pool, machine }: Member, body: object, signal: AbortSignal): Promise<void> {
+  async function post({ pool, machine }: PoolMachine, body: object, signal: AbortSignal): Promise<void> {
     const { url, caBundle, tokenFile } = pool.spec.provider.webhook!;
     const bearer = tokenFile && (await Bun.file(join(settings.folder, tokenFile)).text()).trim();
     const response = await fetch(url, {
@@ -23,8 +23,8 @@ export function webhookProvider(settings: ProviderSettings): Provider {
     if (!response.ok) throw new Error(`${url} answered ${response.status}: ${beginning.trim()}`);
   }
   return {
-    create: (member, token, signal) =>
-      post(member, { action: "create", token, arguments: joinArguments(settings, member) }, signal),
-    delete: (member, signal) => post(member, { action: "delete" }, signal),
+    create: (poolMachine, token, signal) =>
+      post(poolMachine, { action: "create", token, arguments: joinArguments(settings, poolMachine) }, signal),
+    delete: (poolMachine, signal) => post(poolMachine, { action: "delete" }, signal),
   };
 }

@@ -116,11 +116,11 @@ function planUpdate(facts: DaemonSetFacts, states: readonly NodeState[]): Update
   if (facts.daemonSet.spec?.updateStrategy?.type === "OnDelete") return { create: [], remove: [] };
   const wanted = states.filter((state) => state.shouldRun);
   const { surge, unavailable } = budgetOf(facts, wanted.length);
-  return surge > 0 ? planSurge(facts, wanted, surge) : planReplacement(facts, wanted, unavailable);
+  return surge > 0 ? planSurge(facts, wanted, surge) : planRotation(facts, wanted, unavailable);
 }
 
 /** Old pods that are not available are replaced at once, and available ones within `maxUnavailable`. */
-function planReplacement(facts: DaemonSetFacts, states: readonly NodeState[], unavailableMax: number): UpdatePlan {
+function planRotation(facts: DaemonSetFacts, states: readonly NodeState[], unavailableMax: number): UpdatePlan {
   const unavailablePods: Pod[] = [];
   const availablePods: Pod[] = [];
   let missing = 0;

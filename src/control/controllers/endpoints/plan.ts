@@ -47,7 +47,7 @@ export function planEndpoints({ service, pods, present }: EndpointsFacts): Endpo
   return isSame ? { type: "none" } : { type: "update", endpoints };
 }
 
-interface Member {
+interface PodEndpoint {
   readonly address: EndpointAddress;
   readonly ready: boolean;
   readonly ports: readonly EndpointPort[];
@@ -55,7 +55,7 @@ interface Member {
 
 function subsetsOf(service: Service, pods: readonly Pod[]) {
   const publishNotReady = service.spec?.publishNotReadyAddresses === true;
-  const members: Member[] = [];
+  const podEndpoints: PodEndpoint[] = [];
   for (const pod of pods) {
     if (!mayBeEndpoint(pod, familiesOf(service)[0]!, { terminating: publishNotReady })) continue;
     const ports = portsOf(service, pod)?.map(({ name, port, ...rest }) => ({
@@ -63,18 +63,19 @@ function subsetsOf(service: Service, pods: readonly Pod[]) {
       ...rest,
       port: port!,
     }));
-    if (ports) members.push({ address: addressOf(service, pod), ready: publishNotReady || isPodReady(pod), ports });
+    if (ports)
+      podEndpoints.push({ address: addressOf(service, pod), ready: publishNotReady || isPodReady(pod), ports });
   }
   // Ready addresses first, because only the first `addressesMax` fit. Then by address, so that equal pods give an equal
   // object.
-  members.sort((a, b) => Number(b.ready) - Number(a.ready) || compare(a.address.ip, b.address.ip));
-  const fitting = members.slice(0, addressesMax);
+  podEndpoints.sort((a, b) => Number(b.ready) - Number(a.ready) || compare(a.address.ip, b.address.ip));
+  const fitting = podEndpoints.slice(0, addressesMax);
   const byPorts = Map.groupBy(fitting, (each) => JSON.stringify(each.ports));
   const subsets = [...byPorts].sort(([a], [b]) => compare(a, b)).map(([, group]) => subsetOf(group));
-  return { subsets, truncated: members.length > fitting.length };
+  return { subsets, truncated: podEndpoints.length > fitting.length };
 }
 
-function subsetOf(group: readonly Member[]): EndpointSubset {
+function subsetOf(group: readonly PodEndpoint[]): EndpointSubset {
   const addresses = group.filter((each) => each.ready).map((each) => each.address);
   const notReadyAddresses = group.filter((each) => !each.ready).map((each) => each.address);
   const ports = group[0]?.ports ?? [];

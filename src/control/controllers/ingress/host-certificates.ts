@@ -99,7 +99,7 @@ export interface Need {
 const dayMs = 86_400_000;
 const renewBeforeMs = 30 * dayMs;
 /** A Secret that a user names usually comes with the Ingress, or another program makes it. */
-const patienceMs = 30_000;
+const graceMs = 30_000;
 /** Programs that make Secrets for Ingresses mark the Ingress. */
 const otherPrograms = ["cert-manager.io/", "kubernetes.io/tls-acme", "acme.cert-manager.io/"] as const;
 
@@ -135,7 +135,7 @@ function isNeeded(certificate: RouteCertificate, issuer: Issuer, facts: Certific
     if (isImplicit) return true;
     const marks = Object.keys(owner.annotations ?? {});
     if (marks.some((mark) => otherPrograms.some((program) => mark.startsWith(program)))) return false;
-    return Date.parse(owner.creationTimestamp ?? "") + patienceMs <= nowMs;
+    return Date.parse(owner.creationTimestamp ?? "") + graceMs <= nowMs;
   }
   const made = metadata.annotations ?? {};
   if (made[annotations.issuer] === undefined) return false;

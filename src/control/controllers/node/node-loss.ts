@@ -16,15 +16,15 @@ import type { Silence } from "./heartbeats.ts";
 import { readinessTaint } from "./taints.ts";
 
 /** Silence after which a node is given up although its kernel answers. The longer one is upstream's 40 s and 300 s. */
-const patienceMs = { refused: 60_000, accepted: 340_000 } as const;
+const silenceMsMax = { refused: 60_000, accepted: 340_000 } as const;
 /** The kubelet itself reports that the node is not ready, for example while its runtime starts. */
-const notReadyPatienceMs = 60_000;
+const notReadyGraceMs = 60_000;
 /** As upstream. Until then, the pods of a node whose kernel answers stay in the endpoints of their Services. */
 const podsReadyMs = 40_000;
 const settledMs = 60_000;
 
 /** After this silence, the answers of the node change nothing. */
-export const probedSilenceMs = patienceMs.accepted;
+export const probedSilenceMs = silenceMsMax.accepted;
 
 export interface KubeletProbe {
   /** Undefined: no server has tried to connect yet. */
@@ -41,9 +41,9 @@ export interface SilentNode extends Silence {
 /** Whether the node must be taken for dead. */
 export function isLost({ silentForMs, graceMs, probe }: SilentNode): boolean {
   if (silentForMs < graceMs) return false;
-  if (probe === undefined || silentForMs >= patienceMs.accepted) return true;
+  if (probe === undefined || silentForMs >= silenceMsMax.accepted) return true;
   const { answer = "accepted", unansweredForMs } = probe;
-  return answer === "none" ? unansweredForMs >= graceMs : silentForMs >= Math.max(graceMs, patienceMs[answer]);
+  return answer === "none" ? unansweredForMs >= graceMs : silentForMs >= Math.max(graceMs, silenceMsMax[answer]);
 }
 
 /** Whether the pods of the node no longer count as ready. */
@@ -66,7 +66,7 @@ export function isGivenUp({ node, silent, isDisrupted, nowMs }: NodeLossFacts): 
   if (ready !== "False" && ready !== "Unknown") return false;
   if (isSettled(node, nowMs)) return true;
   if (isDisrupted) return false;
-  if (ready === "False") return (taintedForMs(node, "NoSchedule", nowMs) ?? 0) >= notReadyPatienceMs;
+  if (ready === "False") return (taintedForMs(node, "NoSchedule", nowMs) ?? 0) >= notReadyGraceMs;
   const { silentForMs, graceMs, hasHeartbeat, probe } = silent;
   const isKnown = silentForMs < graceMs ? hasHeartbeat : probe === undefined || probe.answer !== undefined;
   // A new leader knows nothing about the node yet, and keeps what the former leader has decided.

@@ -4,7 +4,7 @@ import { type ControllerDescriptor, eventPermission, watch } from "../controller
 import { reportOf, unservedFeatures } from "./features.ts";
 
 /** A program that replaces a disabled part has this time to take care of a new object. */
-const patienceMs = 3_000;
+const graceMs = 3_000;
 /** Events expire after an hour. */
 const repeatMs = 50 * 60_000;
 
@@ -30,7 +30,7 @@ export const unservedFeaturesController: ControllerDescriptor = {
         if (object === undefined || !feature.isWaiting(object)) return void reported.delete(key);
         const { uid, creationTimestamp } = object.metadata;
         const last = reported.get(key);
-        const firstAtMs = feature.part === undefined ? 0 : parseTime(creationTimestamp)! + patienceMs;
+        const firstAtMs = feature.part === undefined ? 0 : parseTime(creationTimestamp)! + graceMs;
         const nowMs = world.clock.now();
         const dueAtMs = last !== undefined && last.uid === uid ? last.atMs + repeatMs : firstAtMs;
         if (dueAtMs > nowMs) return { requeueAfterMs: dueAtMs - nowMs };

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
-import { mayDetach, planAttachments, unmountPatienceMs } from "./plan.ts";
+import { mayDetach, planAttachments, unmountTimeoutMs } from "./plan.ts";
 
 test("an exclusive volume goes to one node, and only while no other has it", () => {
   const plan = (present: string[]) => planAttachments({ wanted: ["a", "b"], present, isExclusive: true });
@@ -10,9 +10,9 @@ test("an exclusive volume goes to one node, and only while no other has it", () 
 });
 
 test.each([
-  { ready: "True", unwantedForMs: 10 * unmountPatienceMs, taint: "", may: false },
-  { ready: "Unknown", unwantedForMs: unmountPatienceMs - 1, taint: "", may: false },
-  { ready: "Unknown", unwantedForMs: unmountPatienceMs, taint: "", may: true },
+  { ready: "True", unwantedForMs: 10 * unmountTimeoutMs, taint: "", may: false },
+  { ready: "Unknown", unwantedForMs: unmountTimeoutMs - 1, taint: "", may: false },
+  { ready: "Unknown", unwantedForMs: unmountTimeoutMs, taint: "", may: true },
   { ready: "Unknown", unwantedForMs: 0, taint: "node.kubernetes.io/out-of-service", may: true },
 ] as const)("a volume that a node has mounted: %j", ({ ready, unwantedForMs, taint, may }) => {
   const node: Node = {

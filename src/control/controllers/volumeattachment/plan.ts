@@ -5,7 +5,7 @@ import { isOutOfService } from "../pod-gc/plan.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
 /** As upstream: after this time a node that is not ready loses a volume that it has not unmounted. */
-export const unmountPatienceMs = 6 * 60_000;
+export const unmountTimeoutMs = 6 * 60_000;
 
 export interface AttachmentFacts {
   /** Nodes whose pods need the volume, in the order in which they get it. */
@@ -59,5 +59,5 @@ export interface DetachFacts {
 /** To detach a mounted volume can damage its file system, so a healthy node keeps it for any time. */
 export function mayDetach({ node, volume, unwantedForMs }: DetachFacts): boolean {
   if (!node?.status?.volumesInUse?.includes(volume) || isOutOfService(node)) return true;
-  return !isConditionTrue(node.status.conditions, "Ready") && unwantedForMs >= unmountPatienceMs;
+  return !isConditionTrue(node.status.conditions, "Ready") && unwantedForMs >= unmountTimeoutMs;
 }

@@ -145,7 +145,7 @@ export class SchedulingQueue {
       for (const uid of [...group.members]) {
         const entry = this.#unschedulable.get(uid)!;
         this.#removeWaiting(entry);
-        this.#revive(entry, nowMs);
+        this.#requeue(entry, nowMs);
       }
     }
   }
@@ -197,7 +197,7 @@ export class SchedulingQueue {
     return Math.min(maxMs, initialMs * 2 ** Math.max(0, attempts - 1));
   }
 
-  #revive(entry: UnschedulableEntry, nowMs: number): void {
+  #requeue(entry: UnschedulableEntry, nowMs: number): void {
     const untilMs = entry.sinceMs + this.#pauseAfter(entry.attempts);
     if (untilMs > nowMs) this.#backOff({ ...entry, untilMs, isError: false });
     else this.#activate(entry);

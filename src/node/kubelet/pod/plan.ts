@@ -353,7 +353,7 @@ function planContainer(
   target: ContainerWithRole,
   latest: ContainerStatus | undefined,
 ): void {
-  if (latest && isLive(latest)) return planReplacement(builder, target.container, latest);
+  if (latest && isLive(latest)) return planRotation(builder, target.container, latest);
   const { view } = builder;
   const { name } = target.container;
   const { failure, backoff: previous } = view.lastStarts.get(name) ?? {};
@@ -375,7 +375,7 @@ function planContainer(
   });
 }
 
-function planReplacement(builder: PlanBuilder, container: Container, running: ContainerStatus): void {
+function planRotation(builder: PlanBuilder, container: Container, running: ContainerStatus): void {
   const { view } = builder;
   if (view.busy.has(startingKey(container.name))) return;
   const { failed } = view.probes(running.id);

@@ -43,7 +43,7 @@ interface Informers {
 
 const { clusterTrustBundles, podCertificateRequests, nodes, serviceAccounts } = resourceReferences;
 /** A request without a certificate is replaced after this time, also one that was denied. */
-const patienceMs = 10 * 60_000;
+const signerTimeoutMs = 10 * 60_000;
 const retryMs = 10_000;
 const syncTimeoutMs = 10_000;
 
@@ -140,7 +140,7 @@ export class CertificateSources {
       const { key, request } = await createKeyRequest(projection.keyType!);
       slot.request = { key, objectKey: keyOf(await this.#create(pod, projection, request)) };
       slot.problem = `signer ${projection.signerName} has not answered PodCertificateRequest ${slot.request.objectKey}`;
-      slot.dueAtMs = world.clock.now() + patienceMs;
+      slot.dueAtMs = world.clock.now() + signerTimeoutMs;
       // The watch may have been faster than the response.
       this.#takeAnswer(pod, slot);
     } catch (error) {

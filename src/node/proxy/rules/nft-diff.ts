@@ -75,7 +75,7 @@ export function planChange(family: IpFamily, state: SharedState, changes: readon
 }
 
 /** As `planChange` from an empty state, without comparisons: the first replacement may have fifty thousand elements. */
-export function planReplacement(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
+export function planRotation(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
   const chains = new Map<string, EndpointChain>();
   const hairpins = new Map<string, number>();
   const add = new Map<SetName, SetElement[]>(Object.values(setNames).map((set) => [set, []]));

@@ -12,7 +12,7 @@ export interface ArchivedImage {
   readonly manifest: ParsedManifest & { readonly text: string };
 }
 
-interface Member {
+interface ArchiveEntry {
   readonly offset: number;
   readonly size: number;
 }
@@ -22,14 +22,14 @@ const documentBytesMax = 8 * 1024 * 1024;
 export class ImageArchive implements Disposable {
   readonly #path: string;
   readonly #temporary: string;
-  readonly #members: ReadonlyMap<string, Member>;
+  readonly #entries: ReadonlyMap<string, ArchiveEntry>;
   /** Docker's archives name layers by path. This adds the digests that their manifest lacks. */
   readonly #aliases = new Map<string, string>();
 
   private constructor(path: string, temporary: string) {
     this.#path = path;
     this.#temporary = temporary;
-    this.#members = indexMembers(path);
+    this.#entries = indexEntries(path);
   }
 
   /** `temporary` is an empty directory for the inflated copy of a compressed archive. */
@@ -49,8 +49,8 @@ export class ImageArchive implements Disposable {
   }
 
   async images(): Promise<readonly ArchivedImage[]> {
-    if (this.#members.has("manifest.json")) return this.#dockerImages();
-    if (this.#members.has("index.json")) return this.#layoutImages();
+    if (this.#entries.has("manifest.json")) return this.#dockerImages();
+    if (this.#entries.has("index.json")) return this.#layoutImages();
     throw malformed("neither manifest.json nor index.json is in the archive");
   }
 
@@ -60,7 +60,7 @@ export class ImageArchive implements Disposable {
   }
 
   blob(digest: string): ReadableStream<Uint8Array> {
-    return readRange(this.#path, this.#member(this.#blobPath(digest)));
+    return readRange(this.#path, this.#entry(this.#blobPath(digest)));
   }
 
   async #layoutImages(): Promise<readonly ArchivedImage[]> {
@@ -109,14 +109,14 @@ export class ImageArchive implements Disposable {
     return this.#aliases.get(digest) ?? `blobs/${digest.replace(":", "/")}`;
   }
 
-  #member(path: string): Member {
-    const member = this.#members.get(path);
-    if (!member) throw malformed(`${path} is missing`);
-    return member;
+  #entry(path: string): ArchiveEntry {
+    const found = this.#entries.get(path);
+    if (!found) throw malformed(`${path} is missing`);
+    return found;
   }
 
   async #document(path: string): Promise<Buffer> {
-    const { offset, size } = this.#member(path);
+    const { offset, size } = this.#entry(path);
     if (size > documentBytesMax) throw malformed(`${path} is too large`);
     return Buffer.from(
       await Bun.file(this.#path)
@@ -127,7 +127,7 @@ export class ImageArchive implements Disposable {
 }
 
 /** Reads a part of a file. With Bun 1.4.5, a process whose stdin is a slice of a Bun.file gets the whole file. */
-function readRange(path: string, { offset, size }: Member): ReadableStream<Uint8Array> {
+function readRange(path: string, { offset, size }: ArchiveEntry): ReadableStream<Uint8Array> {
   const fd = openSync(path, "r");
   let position = offset;
   return new ReadableStream({
@@ -149,8 +149,8 @@ function readRange(path: string, { offset, size }: Member): ReadableStream<Uint8
 const chunkBytes = 256 * 1024;
 
 /** Reads headers only. */
-function indexMembers(path: string): ReadonlyMap<string, Member> {
-  const members = new Map<string, Member>();
+function indexEntries(path: string): ReadonlyMap<string, ArchiveEntry> {
+  const entries = new Map<string, ArchiveEntry>();
   const links: [string, string][] = [];
   const fd = openSync(path, "r");
   try {
@@ -173,7 +173,7 @@ function indexMembers(path: string): ReadonlyMap<string, Member> {
       else {
         const entry = applyExtensions(header, { pax, gnuName, gnuLink });
         const name = entry.name.replace(/^\.\//, "");
-        if (entry.type === "file") members.set(name, { offset: content, size: entry.size });
+        if (entry.type === "file") entries.set(name, { offset: content, size: entry.size });
         // docker save shares equal layers by links, symbolic ones being relative.
         if (entry.type === "hardlink") links.push([name, entry.linkName.replace(/^\.\//, "")]);
         if (entry.type === "symlink") links.push([name, join(name, "..", entry.linkName)]);
@@ -186,10 +186,10 @@ function indexMembers(path: string): ReadonlyMap<string, Member> {
     closeSync(fd);
   }
   for (const [name, target] of links) {
-    const member = members.get(target);
-    if (member) members.set(name, member);
+    const found = entries.get(target);
+    if (found) entries.set(name, found);
   }
-  return members;
+  return entries;
 }
 
 function isGzip(path: string): boolean {

@@ -9,10 +9,10 @@ import { Database } from "bun:sqlite";
 import { formats } from "#lib/base/index.ts";
 import type {
   Moment,
-  PastKeyValue,
-  PastRangeRequest,
-  PastRangeResponse,
-  PastVersion,
+  HistoryKeyValue,
+  HistoryRangeRequest,
+  HistoryRangeResponse,
+  HistoryVersion,
   PointInTime,
 } from "#store/mvcc/index.ts";
 import { compress, decompress } from "./compress.ts";
@@ -147,7 +147,7 @@ export class Archive {
   }
 
   /** One page of a listing of all keys at one revision. A listing ends a gap, or begins the history. */
-  addListed(listed: readonly PastKeyValue[]): void {
+  addListed(listed: readonly HistoryKeyValue[]): void {
     this.#db.transaction(() => {
       for (const { key, value, modRevision } of listed) {
         const id = this.#add({ key, value, revision: modRevision });
@@ -191,14 +191,14 @@ export class Archive {
     return { type: "moment", moment: { revision, timeMs: this.#timeOf(revision) } };
   }
 
-  range({ key, rangeEnd, revision = 0, limit = 0 }: PastRangeRequest): PastRangeResponse {
+  range({ key, rangeEnd, revision = 0, limit = 0 }: HistoryRangeRequest): HistoryRangeResponse {
     const at = revision || (this.newest?.revision ?? 0);
     const rows = this.#db
       .query<{ id: number; key: string; revision: number; isThere: number }, [string, string]>(
         "SELECT id, key, revision, value IS NOT NULL AS isThere FROM keys WHERE key >= ? AND key < ? ORDER BY key",
       )
       .iterate(key, rangeEnd ?? `${key}\0`);
-    const kvs: PastKeyValue[] = [];
+    const kvs: HistoryKeyValue[] = [];
     let count = 0;
     for (const row of rows) {
       const then = row.revision <= at ? row : this.#olderAt(row.id, at);
@@ -212,7 +212,7 @@ export class Archive {
   }
 
   /** Newest first. */
-  versions({ key, limit }: { readonly key: string; readonly limit: number }): readonly PastVersion[] {
+  versions({ key, limit }: { readonly key: string; readonly limit: number }): readonly HistoryVersion[] {
     const newest = this.#find(key);
     if (newest === undefined) return [];
     const older = this.#db

@@ -12,22 +12,22 @@ const windowBytes = 4 * 1024 * 1024;
 const reasonMaxBytes = 1_000;
 const noBytes = new Uint8Array(0);
 
-interface Link {
+interface FrameSink {
   send(kind: PeerFrameKind, payload: Uint8Array): void;
   end(): void;
   fail(reason: string): void;
 }
 
 export class OutgoingSnapshot {
-  readonly #link: Link;
+  readonly #sink: FrameSink;
   readonly #chunks: AsyncIterable<Uint8Array>;
   readonly #finished = Promise.withResolvers<void>();
   #inflightBytes = 0;
   #onCredit: (() => void) | undefined;
   #isOver = false;
 
-  constructor(link: Link, chunks: AsyncIterable<Uint8Array>) {
-    this.#link = link;
+  constructor(sink: FrameSink, chunks: AsyncIterable<Uint8Array>) {
+    this.#sink = sink;
     this.#chunks = chunks;
   }
 
@@ -46,7 +46,7 @@ export class OutgoingSnapshot {
     } else if (kind === "taken" || kind === "refused") {
       const reason = kind === "taken" ? undefined : `the snapshot was refused: ${new TextDecoder().decode(payload)}`;
       this.#settle(reason);
-      this.#link.end();
+      this.#sink.end();
     }
   }
 
@@ -63,12 +63,12 @@ export class OutgoingSnapshot {
         }
         if (this.#isOver) return;
         this.#inflightBytes += chunk.length;
-        this.#link.send("chunk", chunk);
+        this.#sink.send("chunk", chunk);
       }
-      if (!this.#isOver) this.#link.send("end", noBytes);
+      if (!this.#isOver) this.#sink.send("end", noBytes);
     } catch (error) {
       this.#settle(`the snapshot cannot be read: ${messageOf(error)}`, error);
-      this.#link.fail("the snapshot cannot be read");
+      this.#sink.fail("the snapshot cannot be read");
     }
   }
 
@@ -82,7 +82,7 @@ export class OutgoingSnapshot {
 }
 
 export class IncomingSnapshot {
-  readonly #link: Link;
+  readonly #sink: FrameSink;
   #chunks: Uint8Array[] = [];
   #bytes = 0;
   #isEnded = false;
@@ -90,8 +90,8 @@ export class IncomingSnapshot {
   #onChange: (() => void) | undefined;
 
   /** `use` processes the chunks; its result is sent to the sender. */
-  constructor(link: Link, use: (chunks: AsyncIterable<Uint8Array>) => Promise<void>) {
-    this.#link = link;
+  constructor(sink: FrameSink, use: (chunks: AsyncIterable<Uint8Array>) => Promise<void>) {
+    this.#sink = sink;
     use(this.#read()).then(
       () => this.#answer("taken", noBytes),
       (error: unknown) =>
@@ -104,7 +104,7 @@ export class IncomingSnapshot {
       this.#isEnded = true;
     } else if (kind === "chunk") {
       if (this.#bytes > 0 && this.#bytes + payload.length > windowBytes)
-        return this.#link.fail("it sends without credit");
+        return this.#sink.fail("it sends without credit");
       this.#chunks.push(payload.slice());
       this.#bytes += payload.length;
     }
@@ -124,7 +124,7 @@ export class IncomingSnapshot {
         yield chunk;
         // The next chunk was requested, so this one is processed.
         this.#bytes -= chunk.length;
-        if (this.#problem === undefined) this.#link.send("credit", fromNumber(chunk.length));
+        if (this.#problem === undefined) this.#sink.send("credit", fromNumber(chunk.length));
       } else if (this.#isEnded) {
         return;
       } else {
@@ -136,8 +136,8 @@ export class IncomingSnapshot {
   #answer(kind: "taken" | "refused", payload: Uint8Array): void {
     this.#chunks = [];
     if (this.#problem !== undefined) return;
-    this.#link.send(kind, payload);
-    this.#link.end();
+    this.#sink.send(kind, payload);
+    this.#sink.end();
   }
 }
 

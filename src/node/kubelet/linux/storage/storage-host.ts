@@ -19,7 +19,7 @@ type Run = <Name extends keyof Operations>(
 const mountTimeoutMs = 60_000;
 const answerTimeoutMs = 10_000;
 /** A process that waits for a server may end only when the server is back, even after SIGKILL. */
-const killPatienceMs = 2_000;
+const killTimeoutMs = 2_000;
 
 /** `agentCommand`: starts this program. Without it the calls are made in this process, and have no time limit. */
 export function createStorageHost(agentCommand?: readonly string[]): StorageHost {
@@ -101,7 +101,7 @@ function runner(agentCommand: readonly string[]) {
       killSignal: "SIGKILL",
     });
     const givenUp = new Promise<undefined>((resolve) => {
-      signal.addEventListener("abort", () => setTimeout(resolve, killPatienceMs).unref(), { once: true });
+      signal.addEventListener("abort", () => setTimeout(resolve, killTimeoutMs).unref(), { once: true });
     });
     const ended = await Promise.race([Promise.all([child.stdout.text(), child.stderr.text(), child.exited]), givenUp]);
     if (ended?.[2] === 0) {

@@ -41,7 +41,7 @@ export interface CsiVolumesOptions {
 
 const republishMs = 60_000;
 /** A node may not watch VolumeAttachments, so it asks: often at first, then once a second. */
-const attachmentPoll = { firstMs: 20, maxMs: 1_000, patienceMs: 120_000 } as const;
+const attachmentPoll = { firstMs: 20, maxMs: 1_000, timeoutMs: 120_000 } as const;
 /** After these the driver may still be at work, or may have finished unseen. After others it has mounted nothing. */
 const uncertainCodes: readonly Code[] = ["Canceled", "DeadlineExceeded", "Unavailable", "ResourceExhausted", "Aborted"];
 const infeasibleCodes: readonly Code[] = ["InvalidArgument", "OutOfRange", "NotFound"];
@@ -148,7 +148,7 @@ export class CsiVolumes implements VolumePlugin {
   /** Resolves with what the driver has said about the attachment. */
   async #awaitAttachment(record: VolumeRecord, signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
     const { world, client, node } = this.#options;
-    const endMs = world.clock.monotonicMs() + attachmentPoll.patienceMs;
+    const endMs = world.clock.monotonicMs() + attachmentPoll.timeoutMs;
     for (let pauseMs: number = attachmentPoll.firstMs; ; pauseMs = Math.min(pauseMs * 2, attachmentPoll.maxMs)) {
       signal.throwIfAborted();
       const isReported = node()?.status?.volumesInUse?.includes(uniqueNameOf(record)) === true;

@@ -466,7 +466,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       return sandbox.dispose();
     }
     this.#sandboxes.set(id, sandbox);
-    if (record.stopped || !(await sandbox.connect())) sandbox.bury();
+    if (record.stopped || !(await sandbox.connect())) sandbox.markDead();
   }
 
   // Helpers.

@@ -74,7 +74,7 @@ export class Sandbox {
   constructor(host: SandboxHost, record: SandboxRecord) {
     this.#host = host;
     this.record = record;
-    this.client = new ShimClient(shimSocketPath(host, record.id), () => this.#revive());
+    this.client = new ShimClient(shimSocketPath(host, record.id), () => this.#ensureShim());
   }
 
   get id(): string {
@@ -182,11 +182,11 @@ export class Sandbox {
       // The shim tells how the containers ended. On a full disk there is no record of it.
       await this.until(() => this.#unwatch === undefined);
     }
-    this.bury();
+    this.markDead();
   }
 
   /** Reads the last states that the shim recorded, and kills the processes that are left. */
-  bury(): void {
+  markDead(): void {
     const host = this.#host;
     const { config } = this.record;
     signalProcess(this.#pause());
@@ -269,7 +269,7 @@ export class Sandbox {
         if (!this.live) return unwatch?.();
         this.#unwatch = unwatch;
         this.reconnects++;
-        return unwatch ? this.#wake() : this.bury();
+        return unwatch ? this.#wake() : this.markDead();
       } catch (error) {
         this.#host.warn(`cannot reach sandbox ${this.id}, whose containers go on: ${String(error)}`);
         await Bun.sleep(reconnectMs);
@@ -278,7 +278,7 @@ export class Sandbox {
   }
 
   /** Has a shim take over the sandbox. False when the sandbox has ended. */
-  async #revive(): Promise<boolean> {
+  async #ensureShim(): Promise<boolean> {
     const { shim } = this.#host;
     if (!shim || !this.#pause()) return false;
     try {

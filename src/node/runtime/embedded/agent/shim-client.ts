@@ -35,12 +35,12 @@ export async function ask(connection: Connection, request: ShimRequest | Control
 /** Speaks to the socket of one sandbox. */
 export class ShimClient {
   readonly #path: string;
-  readonly #revive: () => Promise<boolean>;
+  readonly #ensureShim: () => Promise<boolean>;
 
-  /** `revive` is called when no shim listens. It gets one to do so, or resolves with false if the sandbox has ended. */
-  constructor(socketPath: string, revive: () => Promise<boolean>) {
+  /** `ensureShim` is called when no shim listens. It gets one to do so, or resolves with false if the sandbox has ended. */
+  constructor(socketPath: string, ensureShim: () => Promise<boolean>) {
     this.#path = socketPath;
-    this.#revive = revive;
+    this.#ensureShim = ensureShim;
   }
 
   /** Resolves when a shim says ok. If the shim ends first, the next one gets the request. */
@@ -109,7 +109,7 @@ export class ShimClient {
       try {
         return await connectShim(this.#path);
       } catch (error) {
-        if (!(await this.#revive())) throw new RuntimeError("NotRunning", "the sandbox is not running", error);
+        if (!(await this.#ensureShim())) throw new RuntimeError("NotRunning", "the sandbox is not running", error);
       }
     }
   }

@@ -1,9 +1,9 @@
 /**
- * The links of the audit log:
+ * The middlewares of the audit log:
  *
  *     auditResponse ─► … ─► authentication ─► auditRequest ─► impersonation ─► …
  *
- * `auditRequest` asks the policy and logs RequestReceived. `auditResponse` logs what the client gets, whichever link or
+ * `auditRequest` asks the policy and logs RequestReceived. `auditResponse` logs what the client gets, whichever middleware or
  * handler has answered. Watches and other streams are logged at their start and at their end.
  */
 import { ApiError, internalError } from "#api/index.ts";
@@ -18,16 +18,16 @@ import type { Stage } from "./policy.ts";
 import { AuditRecord } from "./record.ts";
 import { withEnd } from "./stream-end.ts";
 
-type Link = (context: RequestContext, next: Handler) => Promise<Response>;
+type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
 /** Undefined: there is nothing to wait for. False: an event could not be stored that the request needs. */
 type Written = Promise<boolean> | undefined;
 
-export interface AuditLinks {
-  readonly auditResponse: Link;
-  readonly auditRequest: Link;
+export interface AuditMiddleware {
+  readonly auditResponse: Middleware;
+  readonly auditRequest: Middleware;
 }
 
-export function auditLinks(log: AuditLog | undefined, clock: Pick<Clock, "monotonicMs">): AuditLinks {
+export function auditMiddleware(log: AuditLog | undefined, clock: Pick<Clock, "monotonicMs">): AuditMiddleware {
   if (log === undefined) return { auditResponse: (context, next) => next(context), auditRequest: markAuthenticated };
   const journal = new Journal(log, clock);
   return {
@@ -60,7 +60,7 @@ export function auditLinks(log: AuditLog | undefined, clock: Pick<Clock, "monoto
   };
 }
 
-const markAuthenticated: Link = (context, next) => {
+const markAuthenticated: Middleware = (context, next) => {
   context.authenticatedUser ??= context.user;
   return next(context);
 };

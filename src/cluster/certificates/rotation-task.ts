@@ -1,18 +1,18 @@
-/** A leader task: takes the next step of each replacement when all nodes have followed the last one. */
+/** A leader task: takes the next step of each rotation when all nodes have followed the last one. */
 import { isFromFuture, repeat, type World } from "#lib/base/index.ts";
 import {
   authorityKey,
   type AuthorityRecord,
   certificatesKey,
   encodeRecord,
-  planReplacement,
+  planRotation,
   readAuthorities,
   readCertificates,
   readNodes,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
-export interface ReplacementTaskOptions {
+export interface RotationTaskOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage;
   readonly leaderKey: LeaderKey;
@@ -20,7 +20,7 @@ export interface ReplacementTaskOptions {
 
 const periodMs = 5_000;
 
-export function continueRotations(options: ReplacementTaskOptions): () => void {
+export function continueRotations(options: RotationTaskOptions): () => void {
   const { world } = options;
   return repeat(world.clock, periodMs, () =>
     takeNextSteps(options).catch((error: unknown) => {
@@ -29,14 +29,14 @@ export function continueRotations(options: ReplacementTaskOptions): () => void {
   );
 }
 
-export async function takeNextSteps({ world, storage, leaderKey }: ReplacementTaskOptions): Promise<void> {
+export async function takeNextSteps({ world, storage, leaderKey }: RotationTaskOptions): Promise<void> {
   const records = await readAuthorities(storage, true);
   const [nodes, certificates] = await Promise.all([readNodes(storage, true), readCertificates(storage, true)]);
   for (const record of records) {
     const { name, replacement } = record;
     if (replacement === undefined) continue;
     const nowMs = world.clock.now();
-    const plan = planReplacement({ record: { ...record, replacement }, nodes, certificates, nowMs });
+    const plan = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs });
     // The step begins again when the clock was set back.
     const next = isFromFuture(replacement.stepMs, nowMs) ? replacement.step : plan.next;
     if (next === undefined) continue;

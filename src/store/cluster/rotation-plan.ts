@@ -1,21 +1,15 @@
-/** When the replacement of an authority takes its next step: as soon as all nodes have followed. Pure. */
-import type {
-  AuthorityName,
-  AuthorityRecord,
-  NodeCertificates,
-  Replacement,
-  ReplacementStep,
-} from "./authority-records.ts";
+/** When the rotation of an authority takes its next step: as soon as all nodes have followed. Pure. */
+import type { AuthorityName, AuthorityRecord, NodeCertificates, Rotation, RotationStep } from "./authority-records.ts";
 import type { NodeRecord } from "./records.ts";
 
-export interface ReplacementPlan {
+export interface RotationPlan {
   /** Undefined: it is not time yet. */
-  readonly next: ReplacementStep | "done" | undefined;
+  readonly next: RotationStep | "done" | undefined;
   /** The nodes that have not followed yet. */
   readonly waitingFor: readonly string[];
 }
 
-const following: Readonly<Record<ReplacementStep, ReplacementStep | "done">> = {
+const following: Readonly<Record<RotationStep, RotationStep | "done">> = {
   trust: "sign",
   sign: "serve",
   serve: "remove",
@@ -25,12 +19,12 @@ const following: Readonly<Record<ReplacementStep, ReplacementStep | "done">> = {
 export const stepMsMin = 10_000;
 const ofWorkers: ReadonlySet<AuthorityName> = new Set(["ca", "kubelet-client-ca"]);
 
-export function planReplacement(of: {
-  readonly record: AuthorityRecord & { readonly replacement: Replacement };
+export function planRotation(of: {
+  readonly record: AuthorityRecord & { readonly replacement: Rotation };
   readonly nodes: readonly Pick<NodeRecord, "name" | "role">[];
   readonly certificates: readonly NodeCertificates[];
   readonly nowMs: number;
-}): ReplacementPlan {
+}): RotationPlan {
   const { record, nodes, certificates, nowMs } = of;
   const { step, stepMs, overlapMs, without } = record.replacement;
   const waitingFor = nodes
@@ -50,7 +44,7 @@ export function planReplacement(of: {
 }
 
 function hasFollowed(
-  { name, newest, replacement }: AuthorityRecord & { readonly replacement: Replacement },
+  { name, newest, replacement }: AuthorityRecord & { readonly replacement: Rotation },
   of: NodeCertificates | undefined,
 ): boolean {
   const known = of?.authorities.filter((each) => each.name === name) ?? [];

@@ -3,7 +3,7 @@ import { concatBytes, type World } from "#lib/base/index.ts";
 import type { OutboundRequest, Transport } from "./http-transport.ts";
 import { sendToOne } from "./failover.ts";
 
-export interface ExchangeRequest extends Omit<OutboundRequest, "address" | "signal"> {
+export interface BufferedRequest extends Omit<OutboundRequest, "address" | "signal"> {
   /** `host:port`; all are equivalent. Throws an Error when there is none. */
   readonly addresses: () => readonly string[];
   readonly timeoutMs: number;
@@ -11,7 +11,7 @@ export interface ExchangeRequest extends Omit<OutboundRequest, "address" | "sign
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ExchangeAnswer {
+export interface BufferedResponse {
   readonly status: number;
   readonly text: string;
 }
@@ -20,11 +20,11 @@ export interface ExchangeAnswer {
 const answerBytesMax = 16 * 1024 * 1024;
 
 /** Rejects when there is no response, with the message of Go's HTTP client. */
-export async function exchange(
+export async function sendBuffered(
   { clock, random }: World,
   transport: Transport,
-  { addresses, timeoutMs, signal, ...request }: ExchangeRequest,
-): Promise<ExchangeAnswer> {
+  { addresses, timeoutMs, signal, ...request }: BufferedRequest,
+): Promise<BufferedResponse> {
   const limit = new AbortController();
   const cancelTimer = clock.after(timeoutMs, () => limit.abort());
   const sent = { ...request, signal: signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]) };

@@ -3,10 +3,10 @@
  * permission as reading the present object.
  */
 import { badRequest, formatMicroTime, notFound, serviceUnavailable } from "#api/index.ts";
-import type { Moment, Past, PointInTime } from "#store/mvcc/index.ts";
+import type { Moment, History, PointInTime } from "#store/mvcc/index.ts";
 import { parametersOf } from "../../context.ts";
 import { checkReadable } from "#apiserver/encryption/index.ts";
-import { mapPastErrors } from "../../registry/errors.ts";
+import { mapHistoryErrors } from "../../registry/errors.ts";
 import { objectKey, resourcePrefix, resourceName } from "../../registry/keys.ts";
 import { isTrue } from "../../request-info.ts";
 import { objectOf } from "../response/encoders.ts";
@@ -22,7 +22,7 @@ const pageKeys = 10_000;
 const subresources: ReadonlySet<string> = new Set(["", "status"]);
 
 /** Undefined for a request that does not read from history. */
-export function pastHandler({
+export function historyHandler({
   context,
   info,
 }: ResourceRequest): ((of: ResourceRequest) => Promise<Response>) | undefined {
@@ -40,10 +40,10 @@ export function pastHandler({
 
 async function getAt(request: ResourceRequest): Promise<Response> {
   const { parts, definition, info } = request;
-  const past = pastOf(request);
-  const moment = await requestedMoment(request, past);
+  const history = historyOf(request);
+  const moment = await requestedMoment(request, history);
   const key = objectKey(resourcePrefix(definition), info);
-  const { kvs } = await mapPastErrors(past.range({ key, revision: moment.revision }));
+  const { kvs } = await mapHistoryErrors(history.range({ key, revision: moment.revision }));
   const kv = kvs[0];
   if (kv === undefined) throw notFound(resourceName(definition), info.name);
   checkReadable(kvs);
@@ -57,15 +57,15 @@ async function getAt(request: ResourceRequest): Promise<Response> {
 
 async function listAt(request: ResourceRequest): Promise<Response> {
   const { parts, context } = request;
-  const past = pastOf(request);
-  const moment = await requestedMoment(request, past);
+  const history = historyOf(request);
+  const moment = await requestedMoment(request, history);
   const parameters = new URLSearchParams(context.url.searchParams);
   if (parameters.has("resourceVersion")) throw badRequest("at and resourceVersion cannot both be given");
   if (!parameters.has("continue")) {
     parameters.set("resourceVersion", String(moment.revision));
     parameters.set("resourceVersionMatch", "Exact");
   }
-  const storage: RangeReader = { revision: moment.revision, range: (ask) => mapPastErrors(past.range(ask)) };
+  const storage: RangeReader = { revision: moment.revision, range: (ask) => mapHistoryErrors(history.range(ask)) };
   const { entries, metadata } = await list({
     cache: parts.cache,
     storage,
@@ -80,13 +80,13 @@ async function listAt(request: ResourceRequest): Promise<Response> {
 /** Newest first. A deletion is an item without an object. */
 async function versions(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition, info } = request;
-  const past = pastOf(request);
+  const history = historyOf(request);
   const limit = Number(context.url.searchParams.get("limit") ?? versionsDefault);
   if (!Number.isInteger(limit) || limit < 1 || limit > versionsMax) {
     throw badRequest(`limit: Invalid value: must be between 1 and ${versionsMax}`);
   }
   const key = objectKey(resourcePrefix(definition), info);
-  const found = await mapPastErrors(past.versions({ key, limit }));
+  const found = await mapHistoryErrors(history.versions({ key, limit }));
   if (found.length === 0) throw notFound(resourceName(definition), info.name);
   checkReadable(found.map(({ value = new Uint8Array(0) }) => ({ key, value })));
   const items = found.map(({ revision, timeMs, value }) => ({
@@ -97,14 +97,14 @@ async function versions(request: ResourceRequest): Promise<Response> {
   return jsonResponse(context, { apiVersion: "kubun.dev/v1alpha1", kind: "ObjectHistory", metadata: {}, items });
 }
 
-function pastOf({ parts: { past }, definition }: ResourceRequest): Past {
-  if (past === undefined) throw serviceUnavailable("this server keeps no history");
-  if (!past.keeps(resourcePrefix(definition))) throw badRequest(`the history has no ${definition.plural}`);
-  return past;
+function historyOf({ parts: { history }, definition }: ResourceRequest): History {
+  if (history === undefined) throw serviceUnavailable("this server keeps no history");
+  if (!history.keeps(resourcePrefix(definition))) throw badRequest(`the history has no ${definition.plural}`);
+  return history;
 }
 
-function requestedMoment({ context }: ResourceRequest, past: Past): Promise<Moment> {
-  return mapPastErrors(past.resolve(parsePointInTime(context.url.searchParams.get("at") ?? "")));
+function requestedMoment({ context }: ResourceRequest, history: History): Promise<Moment> {
+  return mapHistoryErrors(history.resolve(parsePointInTime(context.url.searchParams.get("at") ?? "")));
 }
 
 function parsePointInTime(text: string): PointInTime {

@@ -6,8 +6,8 @@ import type { KeyPair } from "./certificate.ts";
  * `trust`: the new authority is trusted, too. `sign`: it signs the certificates of the nodes. `serve`: also those that
  * programs outside of the cluster verify. `remove`: no other authority is trusted.
  */
-export const replacementSteps = ["trust", "sign", "serve", "remove"] as const;
-export type ReplacementStep = (typeof replacementSteps)[number];
+export const rotationSteps = ["trust", "sign", "serve", "remove"] as const;
+export type RotationStep = (typeof rotationSteps)[number];
 
 /** PEM lists, as in the files of an authority. The key of ServiceAccount tokens has no certificates. */
 export interface AuthorityTexts {
@@ -16,7 +16,7 @@ export interface AuthorityTexts {
 }
 
 /** Gives the same result for files that have missed earlier steps. `next.certificate` is empty for a key alone. */
-export function replaceAuthority(present: AuthorityTexts, next: KeyPair, step: ReplacementStep): AuthorityTexts {
+export function rotateAuthority(present: AuthorityTexts, next: KeyPair, step: RotationStep): AuthorityTexts {
   const isNextFirst = { trust: false, sign: true, serve: true, remove: true }[step];
   return {
     certificates: merge(present.certificates, next.certificate, { step, isFirst: step === "serve" }),
@@ -24,7 +24,7 @@ export function replaceAuthority(present: AuthorityTexts, next: KeyPair, step: R
   };
 }
 
-function merge(present: string, next: string, { step, isFirst }: { step: ReplacementStep; isFirst: boolean }): string {
+function merge(present: string, next: string, { step, isFirst }: { step: RotationStep; isFirst: boolean }): string {
   if (next === "" || step === "remove") return next;
   const others = splitPem(present).filter((each) => fingerprintOf(each) !== fingerprintOf(next));
   return (isFirst ? [next, ...others] : [...others, next]).join("");

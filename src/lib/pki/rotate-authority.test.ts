@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { parseAuthority, splitPem } from "./authority.ts";
 import { createAuthority, createKey, issueCertificate, type KeyPair } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
-import { type AuthorityTexts, replaceAuthority, replacementSteps } from "./replace-authority.ts";
+import { type AuthorityTexts, rotateAuthority, rotationSteps } from "./rotate-authority.ts";
 import { seal, unseal } from "./seal.ts";
 
 const times = { nowMs: Date.UTC(2026, 0, 1), validDays: 10 };
@@ -20,7 +20,7 @@ function summary({ certificates, keys }: AuthorityTexts): string {
 
 test("the new authority is trusted before it signs, and signs before the old one is gone", () => {
   let files = before;
-  const seen = replacementSteps.map((step) => summary((files = replaceAuthority(files, next, step))));
+  const seen = rotationSteps.map((step) => summary((files = rotateAuthority(files, next, step))));
   expect(seen).toEqual([
     "old signs, old serves, trusted: next, old",
     "next signs, old serves, trusted: next, old",
@@ -30,11 +30,11 @@ test("the new authority is trusted before it signs, and signs before the old one
 });
 
 test("steps can be missed and repeated", () => {
-  for (const step of replacementSteps) {
-    const direct = replaceAuthority(before, next, step);
-    expect(replaceAuthority(direct, next, step)).toEqual(direct);
-    for (const earlier of replacementSteps.slice(0, replacementSteps.indexOf(step))) {
-      expect(summary(replaceAuthority(replaceAuthority(before, next, earlier), next, step))).toBe(summary(direct));
+  for (const step of rotationSteps) {
+    const direct = rotateAuthority(before, next, step);
+    expect(rotateAuthority(direct, next, step)).toEqual(direct);
+    for (const earlier of rotationSteps.slice(0, rotationSteps.indexOf(step))) {
+      expect(summary(rotateAuthority(rotateAuthority(before, next, earlier), next, step))).toBe(summary(direct));
     }
   }
 });

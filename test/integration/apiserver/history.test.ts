@@ -26,7 +26,7 @@ beforeAll(async () => {
   const open = () => openArchive({ path, cluster: "test", limits }, (why) => (damage = why));
   history = new HistoryRecorder({ world, storage, open });
   await history.start();
-  api = await startServer({ world, storage, past: history });
+  api = await startServer({ world, storage, history });
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
 });
 

@@ -1,15 +1,15 @@
 /** Reads old states, further back than `Storage` keeps them. */
 import type { KeyValue } from "./storage.ts";
 
-export interface Past {
+export interface History {
   /** False for keys without a recorded history. */
   keeps(key: string): boolean;
-  /** The newest revision at that revision or time. Rejects with PastError. */
+  /** The newest revision at that revision or time. Rejects with HistoryError. */
   resolve(at: PointInTime): Promise<Moment>;
   /** Like `Storage.range`, at a revision that `resolve` returned. */
-  range(request: PastRangeRequest): Promise<PastRangeResponse>;
+  range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
   /** The versions of one key, newest first. */
-  versions(request: { readonly key: string; readonly limit: number }): Promise<readonly PastVersion[]>;
+  versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
 }
 
 export type PointInTime = { readonly revision: number } | { readonly timeMs: number };
@@ -20,7 +20,7 @@ export interface Moment {
   readonly timeMs: number;
 }
 
-export interface PastRangeRequest {
+export interface HistoryRangeRequest {
   readonly key: string;
   /** Absent: only `key`. Otherwise the half-open interval. */
   readonly rangeEnd?: string;
@@ -28,27 +28,27 @@ export interface PastRangeRequest {
   readonly limit?: number;
 }
 
-export type PastKeyValue = Pick<KeyValue, "key" | "value" | "modRevision">;
+export type HistoryKeyValue = Pick<KeyValue, "key" | "value" | "modRevision">;
 
-export interface PastRangeResponse {
-  readonly kvs: readonly PastKeyValue[];
+export interface HistoryRangeResponse {
+  readonly kvs: readonly HistoryKeyValue[];
   /** Number of keys in the interval, regardless of limit. */
   readonly count: number;
   readonly more: boolean;
   readonly revision: number;
 }
 
-export interface PastVersion extends Moment {
+export interface HistoryVersion extends Moment {
   /** Undefined when the key was deleted. */
   readonly value: Uint8Array | undefined;
 }
 
 /** `Gap`: nothing was recorded before `oldest` for some time, although there are older records. */
-export class PastError extends Error {
-  override readonly name = "PastError";
+export class HistoryError extends Error {
+  override readonly name = "HistoryError";
   readonly type: "TooOld" | "Gap" | "Future" | "Unavailable";
   readonly oldest: Moment | undefined;
-  constructor(type: PastError["type"], message: string, oldest?: Moment) {
+  constructor(type: HistoryError["type"], message: string, oldest?: Moment) {
     super(message);
     this.type = type;
     this.oldest = oldest;
