@@ -1,0 +1,27 @@
+/** What the demo prints, and how it waits. */
+
+const hasColours = process.stdout.isTTY === true && !process.env.NO_COLOR;
+const paint = (code: string) => (text: string) => (hasColours ? `\x1b[${code}m${text}\x1b[0m` : text);
+
+export const bold = paint("1");
+export const red = paint("31");
+export const dim = paint("2");
+
+export function step(title: string): void {
+  console.log(`\n${paint("1;36")(`▶ ${title}`)}`);
+}
+
+/** `startMs` is a value of `performance.now()`. */
+export const secondsSince = (startMs: number): string => `${((performance.now() - startMs) / 1000).toFixed(2)} s`;
+
+const waitMsMax = 120_000;
+const pollMs = 20;
+
+/** Resolves with the first truthy result. `what` completes the sentence "The demo has waited until …". */
+export async function waitFor<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
+  for (const startMs = performance.now(); performance.now() - startMs < waitMsMax; await Bun.sleep(pollMs)) {
+    const result = await look();
+    if (result) return result;
+  }
+  throw new Error(`it has waited for ${waitMsMax / 1000} s until ${what}`);
+}

@@ -1,0 +1,38 @@
+/** `npm run demo` checks what it shows. These tests run it, and look for what it has left behind. */
+import { describe, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { run } from "#scripts/run.ts";
+import { cannotRun } from "../support/skip.ts";
+import { testFolder } from "../support/test-folder.ts";
+import { obstacle } from "./harness.ts";
+
+async function demo(...flags: readonly string[]) {
+  const folder = testFolder();
+  const command = [process.execPath, "scripts/demo.ts", "--no-build", ...flags];
+  const { code, stdout, stderr } = await run(command, { env: { TMPDIR: folder } });
+  expect({ code, output: code === 0 ? "" : stdout + stderr }).toEqual({ code: 0, output: "" });
+  return {
+    stdout,
+    leftovers: () => [...readdirSync(folder), ...Object.keys(networkInterfaces()).filter((name) => name !== "lo")],
+  };
+}
+
+describe.skipIf(cannotRun(obstacle))("the demo", () => {
+  test("runs real containers as root, which answer while the leader is dead", async () => {
+    const { stdout, leftovers } = await demo();
+    expect(stdout).toStartWith("This demo runs real containers.");
+    expect(stdout).toMatch(/The next write was accepted[^]*Meanwhile [1-9]\d* requests were answered .* and 0 failed/);
+    expect(leftovers()).toEqual([]);
+  });
+
+  test("says when it simulates containers, and with --keep tells how to remove the cluster", async () => {
+    const { stdout, leftovers } = await demo("--simulated", "--keep");
+    expect(stdout).toStartWith("This demo simulates its containers.");
+    expect(stdout).toContain("The next write was accepted");
+    expect(leftovers()).not.toEqual([]);
+    const [, script = ""] = /^ {2}sh (\S+)$/m.exec(stdout) ?? [];
+    expect(await run(["sh", script])).toMatchObject({ code: 0 });
+    expect(leftovers()).toEqual([]);
+  });
+});
