@@ -49,7 +49,7 @@ await apiServer.ready;
 const user: UserInfo = { username: "kubernetes-admin", groups: ["system:masters"] };
 const transport = (request: Request) => apiServer.handle(request, user);
 const client: Client = createClient({ userAgent: "portable", transport });
-const kubelet = createKubelet({
+const kubelet = await createKubelet({
   world,
   client,
   runtime: createSimulatedRuntime({ world, images: ["hello:1"] }),

@@ -1,4 +1,5 @@
-export { createKubelet, type Kubelet, type KubeletOptions } from "./kubelet.ts";
+export { createKubelet, type Kubelet } from "./kubelet.ts";
+export type { KubeletOptions } from "./options.ts";
 export type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeFile, VolumeOwner } from "./host.ts";
 export { createMemoryHost, type MemoryHost } from "./memory-host.ts";
 export type { KubeletApi } from "./server/routes.ts";

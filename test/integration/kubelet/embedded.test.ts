@@ -54,7 +54,7 @@ beforeAll(async () => {
   pods = createInformer({ world, client, resource: resourceReferences.pods });
   pods.start();
   runtime = harness.runtime;
-  kubelet = makeKubelet();
+  kubelet = await makeKubelet();
   await kubelet.start();
 });
 
@@ -232,7 +232,7 @@ test.skipIf(!canRun)("another kubelet takes over running containers", async () =
   const id = before.status!.containerStatuses![0]!.containerID;
   await kubelet.stop();
   runtime = harness.another();
-  kubelet = makeKubelet();
+  kubelet = await makeKubelet();
   await kubelet.start();
   // Another pod shows that the new kubelet works.
   await create("newcomer", { containers: [shell("sleep 1000")] });

@@ -78,7 +78,7 @@ export async function startKubelet(
       port: 10250,
       ...overrides,
     });
-  let kubelet = make();
+  let kubelet = await make();
 
   const eventually = async (condition: () => boolean | Promise<boolean>, what = () => "condition not met") => {
     // Turns alone are no measure: sockets and cryptography wait for other threads, which a busy machine holds up.
@@ -135,7 +135,7 @@ export async function startKubelet(
     },
     async restart() {
       await kubelet.stop();
-      kubelet = make();
+      kubelet = await make();
       await start(kubelet);
       return kubelet;
     },

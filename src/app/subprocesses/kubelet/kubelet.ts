@@ -34,7 +34,7 @@ export const kubelet = defineComponent({
       const current = policies.current();
       return current === undefined ? "NetworkPolicies start again" : current.admit(pod, podAddresses);
     };
-    const instance = createKubelet({
+    const instance = await createKubelet({
       world,
       client: connectToApi(api.kubelet, "kubelet"),
       runtime: runtime.runtime,

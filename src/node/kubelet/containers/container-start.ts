@@ -18,11 +18,11 @@ import { runHandler } from "../probes/handlers.ts";
 import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
 import { imageMountOf } from "../volumes/mounts.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
+import { ContainerConfigError } from "./container-config-error.ts";
 import { containerConfigOf, type NodeSeccomp } from "./container-config.ts";
 import { checkMountsSupported, imageVolumeMountsOf } from "./container-mounts.ts";
 import { type ClusterNames, hostsFileOf } from "./dns.ts";
 import type { DownwardFacts } from "./downward-api.ts";
-import { ContainerConfigError } from "./container-config-error.ts";
 import { readEnvFiles } from "./env-file.ts";
 import { environmentOf } from "./environment.ts";
 import { type ImageManager, isStartFailure, rejectedOnAbort } from "./images.ts";
@@ -32,7 +32,7 @@ import { terminationMessageFile } from "./termination-message.ts";
 export interface ContainerStarterOptions {
   readonly world: World;
   readonly runtime: Runtime;
-  readonly features: () => RuntimeVersion;
+  readonly features: RuntimeVersion;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
   readonly images: ImageManager;
@@ -41,7 +41,7 @@ export interface ContainerStarterOptions {
   readonly references: ReferenceCache;
   readonly services: () => Iterable<Service>;
   readonly names: ClusterNames;
-  readonly machine: () => Machine;
+  readonly machine: Machine;
   readonly seccomp: NodeSeccomp;
   readonly podDirectory: (podUid: string) => string;
   readonly logs: PodLogs;
@@ -108,9 +108,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   /** Resolves with the container's own image, after those of its volumes are present, too. */
   async function ensureImages({ pod, container, signal }: StartRequest): Promise<ImageStatus | StartFailure> {
     const common = { pod, references: references.in(pod.metadata.namespace!), signal };
-    const sources = options.features().imageMounts
-      ? imageVolumeMountsOf(pod, container).map(({ source }) => source)
-      : [];
+    const sources = options.features.imageMounts ? imageVolumeMountsOf(pod, container).map(({ source }) => source) : [];
     for (const { reference: image, pullPolicy: imagePullPolicy } of new Set(sources)) {
       const result = await images.ensure({ ...common, container: { name: container.name, image, imagePullPolicy } });
       if (isStartFailure(result)) return result;
@@ -143,7 +141,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   /** Resolves with the id of the container. */
   async function create(request: StartRequest, image: ImageStatus): Promise<string> {
     const { pod, container, attempt, round, sandboxId, leftover, facts } = request;
-    const features = options.features();
+    const features = options.features;
     checkMountsSupported(pod, container, features);
     const env = environmentOf({
       pod,
@@ -169,7 +167,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       imageMounts,
       injection,
       targetContainerId: targetOf(request),
-      machine: options.machine(),
+      machine: options.machine,
       seccomp: options.seccomp,
     });
     if (leftover !== undefined) await runtime.removeContainer(leftover);

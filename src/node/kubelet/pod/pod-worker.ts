@@ -2,16 +2,22 @@
  * One worker per pod. A pass reads the runtime's records, plans, starts the actions of the plan and reports the status;
  * a change of any kind causes another pass. Actions run concurrently, each under a key; the plan knows the keys and
  * starts nothing twice.
+ *
+ * The life of a worker follows the API object of its pod. `stop` leads from every state to `stopped`.
+ *
+ *     bound ──► deleting ──► orphaned ──► removed
+ *       │                       ▲
+ *       └───────────────────────┘ the object is deleted by force
  */
 import { parseTime } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { DnsConfig, Runtime, RuntimeVersion } from "#node/runtime/index.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
-import type { PodLogs } from "../containers/pod-logs.ts";
 import type { ContainerStarter } from "../containers/container-start.ts";
 import type { ClusterNames } from "../containers/dns.ts";
 import type { DownwardFacts } from "../containers/downward-api.ts";
+import type { PodLogs } from "../containers/pod-logs.ts";
 import { TerminationMessages } from "../containers/termination-message.ts";
 import type { PreparedClaims } from "../devices/prepared-claims.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -44,7 +50,7 @@ import { versionOf } from "./status-writer.ts";
 export interface PodWorkerOptions {
   readonly world: World;
   readonly runtime: Runtime;
-  readonly features: () => RuntimeVersion;
+  readonly features: RuntimeVersion;
   readonly runtimeCache: RuntimeCache;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
@@ -56,17 +62,17 @@ export interface PodWorkerOptions {
   readonly names: ClusterNames;
   /** The longest delay before the restart of a container. Default: 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
-  readonly machineDns: () => DnsConfig;
+  readonly machineDns: DnsConfig;
   /** Undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
   readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
   /** See fences.ts. */
   readonly extendFence: (pod: Pod, sandboxId: string) => Promise<void>;
   readonly logRoot: string;
   /** Most processes and threads of a pod. */
-  readonly pidsLimit: () => number;
+  readonly pidsLimit: number;
   readonly logs: PodLogs;
   readonly podDirectory: (podUid: string) => string;
-  readonly facts: () => Omit<DownwardFacts, "podIps">;
+  readonly facts: Omit<DownwardFacts, "podIps">;
   readonly report: (pod: Pod, status: PodStatus) => void;
   /** A deleted pod is down: its API object can be removed. */
   readonly onTerminated: (pod: Pod) => void;
@@ -89,6 +95,19 @@ export interface PodFailure {
   /** The node is the reason, and not the pod. */
   readonly isDisruption?: boolean;
 }
+
+type WorkerState =
+  /** The API has the pod. */
+  | "bound"
+  /** The pod was marked for deletion and is down, so the kubelet deletes its object. */
+  | "deleting"
+  /** The object is gone, and the worker removes what is left on the node. */
+  | "orphaned"
+  | "removed"
+  | "stopped";
+
+/** Passes run one at a time. `again` means that one runs, and that another one must follow it. */
+type PassState = "idle" | "running" | "again";
 
 const retryMs = 5_000;
 /** For a pod without an API object: deleted by force, or while the kubelet was down. */
@@ -116,34 +135,32 @@ export class PodWorker {
   #wanted: Pod;
   /** With the sizes that are allocated. */
   #pod: Pod;
+  #state: WorkerState = "bound";
+  #passes: PassState = "idle";
+  /** A plan has found that no container will start again. That stays true when their records are removed. */
   #isFinished = false;
   #failure: PodFailure | undefined;
   #termination: Termination | undefined;
   #sandboxRetryAtMs = 0;
-  #hasObject = true;
-  #isReportedTerminated = false;
   #lastStatus: PodStatus | undefined;
   /** The runtime no longer knows how the containers ended, so the last status stays. */
   #isStatusFinal = false;
-  #isRemoved = false;
-  #isStopped = false;
-  #isRunning = false;
-  #isWoken = false;
   #cancelTimer: Cancel = () => undefined;
-  #signalDown!: () => void;
+  readonly #down = Promise.withResolvers<void>();
 
   constructor(options: PodWorkerOptions, pod: Pod, sizes?: SavedSizes) {
+    const { world, runtime, host, events } = options;
     this.#options = options;
     this.#resize = new PodResize(options, pod, sizes);
     this.#wanted = pod;
     this.#pod = this.#resize.allocatedPod(pod);
     this.#uid = pod.metadata.uid!;
     this.#failure = interruptedEviction(pod);
-    this.#acceptedAtMs = parseTime(pod.status?.startTime) ?? options.world.clock.now();
+    this.#acceptedAtMs = parseTime(pod.status?.startTime) ?? world.clock.now();
     this.#volumes = new PodVolumes(options, pod);
     this.#messages = new TerminationMessages(options);
     const podIp = async () => this.#podIps(await options.runtimeCache.pod(this.#uid))[0] ?? "";
-    this.#stops = new ContainerStops({ ...options, podIp });
+    this.#stops = new ContainerStops({ world, runtime, host, events, podIp });
   }
 
   /** With the sizes that are allocated. */
@@ -152,7 +169,7 @@ export class PodWorker {
   }
 
   /** Resolves when containers, sandbox and volumes are down for good. */
-  readonly down = new Promise<void>((resolve) => (this.#signalDown = resolve));
+  readonly down = this.#down.promise;
 
   /** Whether the pod occupies room on the node. A pod that is over or gone, or that the kubelet failed, does not. */
   get isCounted(): boolean {
@@ -187,7 +204,7 @@ export class PodWorker {
 
   /** The API object is gone. Everything that is left of the pod is removed. */
   remove(): void {
-    this.#hasObject = false;
+    if (this.#hasObject) this.#state = "orphaned";
     this.wake();
   }
 
@@ -227,22 +244,30 @@ export class PodWorker {
 
   /** Makes no more passes; containers keep running. */
   stop(): void {
-    this.#isStopped = true;
+    this.#state = "stopped";
     this.#volumes.stop();
     this.#cancelTimer();
   }
 
   /** Makes a pass, after the one that is under way. */
   wake(): void {
-    if (this.#isStopped || this.#isRemoved) return;
-    this.#isWoken = true;
-    if (!this.#isRunning) void this.#run();
+    if (this.#isOver) return;
+    const isIdle = this.#passes === "idle";
+    this.#passes = "again";
+    if (isIdle) void this.#run();
+  }
+
+  get #hasObject(): boolean {
+    return this.#state === "bound" || this.#state === "deleting";
+  }
+
+  get #isOver(): boolean {
+    return this.#state === "removed" || this.#state === "stopped";
   }
 
   async #run(): Promise<void> {
-    this.#isRunning = true;
-    while (this.#isWoken && !this.#isStopped && !this.#isRemoved) {
-      this.#isWoken = false;
+    while (this.#passes === "again" && !this.#isOver) {
+      this.#passes = "running";
       try {
         await this.#pass();
       } catch (error) {
@@ -251,7 +276,7 @@ export class PodWorker {
         this.#wakeIn(retryMs);
       }
     }
-    this.#isRunning = false;
+    this.#passes = "idle";
   }
 
   #wakeIn(delayMs: number): void {
@@ -263,7 +288,7 @@ export class PodWorker {
     const { world, events, runtimeCache } = this.#options;
     const found = await runtimeCache.pod(this.#uid);
     await this.#messages.read(this.#pod, found.containers);
-    if (this.#isStopped) return;
+    if (this.#state === "stopped") return;
     this.#decideTermination();
     this.#watchProbes(found);
     const view = this.#viewOf(found);
@@ -271,8 +296,7 @@ export class PodWorker {
     if (plan.fail && !this.#failure) {
       this.#failure = plan.fail;
       events.pod(this.#pod, "Warning", plan.fail.reason, plan.fail.message);
-      this.#isWoken = true;
-      return;
+      return this.wake();
     }
     this.#isFinished ||= plan.finished;
     this.#announceBackoffs(plan);
@@ -331,8 +355,8 @@ export class PodWorker {
       view,
       plan,
       runtimeName: this.#options.runtime.name,
-      features: this.#options.features(),
-      hostIps: this.#options.facts().hostIps,
+      features: this.#options.features,
+      hostIps: this.#options.facts.hostIps,
       acceptedAtMs: this.#acceptedAtMs,
       terminationMessages: this.#messages.byContainer,
       ...(this.#failure ? { failure: this.#failure } : {}),
@@ -368,11 +392,11 @@ export class PodWorker {
   }
 
   #podIps({ sandboxes }: RuntimePod): readonly string[] {
-    return specOf(this.#pod).hostNetwork ? this.#options.facts().hostIps : (sandboxes[0]?.ips ?? []);
+    return specOf(this.#pod).hostNetwork ? this.#options.facts.hostIps : (sandboxes[0]?.ips ?? []);
   }
 
   #factsOf(found: RuntimePod): DownwardFacts {
-    return { ...this.#options.facts(), podIps: this.#podIps(found) };
+    return { ...this.#options.facts, podIps: this.#podIps(found) };
   }
 
   /** Runs an action beside the others. Its end causes another pass. */
@@ -434,8 +458,8 @@ export class PodWorker {
     }
     try {
       const runtimeHandler = await this.#options.runtimeHandlerOf(pod);
-      const limits = { pidsLimit: pidsLimit() };
-      const config = sandboxConfigOf({ pod, attempt, names, machineDns: machineDns(), logRoot, ...limits });
+      const limits = { pidsLimit };
+      const config = sandboxConfigOf({ pod, attempt, names, machineDns, logRoot, ...limits });
       await this.#options.extendFence(pod, await runtime.runSandbox({ ...config, runtimeHandler }));
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();
@@ -479,10 +503,10 @@ export class PodWorker {
 
   /** The pod is down. Either its API object is removed next, or it has none and the last traces are removed. */
   #finish(found: RuntimePod): void {
-    this.#signalDown();
+    this.#down.resolve();
     if (!this.#hasObject) return void this.#removeTraces(found);
-    if (!this.#pod.metadata.deletionTimestamp || this.#isReportedTerminated) return;
-    this.#isReportedTerminated = true;
+    if (!this.#pod.metadata.deletionTimestamp || this.#state === "deleting") return;
+    this.#state = "deleting";
     this.#options.onTerminated(this.#pod);
   }
 
@@ -497,7 +521,7 @@ export class PodWorker {
       await this.#volumes.tearDown(this.#pod);
       if (logs.keptMs === 0) await this.#removeFiles();
       else world.clock.after(logs.keptMs, () => void this.#removeFiles().catch(warn));
-      this.#isRemoved = true;
+      this.#state = "removed";
       this.#cancelTimer();
       runtimeCache.invalidate();
       this.#options.onRemoved(this.#uid);

@@ -2,8 +2,8 @@
  * The workers of this node's pods, one each: accepts pods, removes deleted ones from the API, and clears up after
  * unknown ones.
  */
-import { isReason } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
+import { isReason } from "#api/index.ts";
 import type { Node, Pod, PodStatus } from "#api/types/core.v1.ts";
 import type { ImageManager } from "../containers/images.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
@@ -183,7 +183,7 @@ export class PodWorkers {
   #admit(pod: Pod): Refusal | undefined {
     const { isShuttingDown, pressure, features } = this.#options;
     if (isShuttingDown()) return shutdownRefusal;
-    return admitPod({ pod, ...this.#roomFor(pod), pressure: pressure(), features: features() });
+    return admitPod({ pod, ...this.#roomFor(pod), pressure: pressure(), features });
   }
 
   async #startAfterReading(first: Pod): Promise<void> {
@@ -191,7 +191,7 @@ export class PodWorkers {
     const uid = first.metadata.uid!;
     this.#waiting.set(uid, first);
     while (this.#waiting.has(uid)) {
-      const node = await client.get(resourceReferences.nodes, { name: facts().nodeName }).catch((error: unknown) => {
+      const node = await client.get(resourceReferences.nodes, { name: facts.nodeName }).catch((error: unknown) => {
         world.log.warn("the Node cannot be read, so a pod is not admitted yet", { pod: first.metadata.name, error });
       });
       const pod = this.#waiting.get(uid);
@@ -222,7 +222,7 @@ export class PodWorkers {
     const counts = (other: Pod) => other.metadata.uid !== pod.metadata.uid && (isStaticPod(other) || !isStaticPod(pod));
     return {
       others: this.counted.map((each) => each.pod).filter(counts),
-      allocatable: this.#options.facts().allocatable,
+      allocatable: this.#options.facts.allocatable,
     };
   }
 

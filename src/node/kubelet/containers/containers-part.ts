@@ -1,0 +1,83 @@
+/** The part of the kubelet that starts single containers: their images, their configuration and their logs. */
+import { createInformer, resourceReferences } from "#api/client/index.ts";
+import { type KubeletBase, podDirectoriesOf } from "../base.ts";
+import type { HostInfo } from "../node/host-info.ts";
+import type { NodePart } from "../node/node-part.ts";
+import type { KubeletOptions } from "../options.ts";
+import type { VolumesPart } from "../volumes/volumes-part.ts";
+import { type ContainerStarter, createContainerStarter } from "./container-start.ts";
+import type { ClusterNames } from "./dns.ts";
+import { createImageManager, type ImageManager } from "./images.ts";
+import { createPodLogs, type PodLogs } from "./pod-logs.ts";
+import { PrivateImages } from "./private-images.ts";
+
+export interface ContainersPart extends Disposable {
+  readonly start: ContainerStarter;
+  readonly images: ImageManager;
+  readonly logs: PodLogs;
+  /** It is the folder of `logs`. */
+  readonly logRoot: string;
+  readonly names: ClusterNames;
+  /** Resolves when the Services are known, which the environment of a container names. */
+  loadServices(): Promise<void>;
+}
+
+type ContainerSettings = Pick<
+  KubeletOptions,
+  "clusterDns" | "clusterDomain" | "logDirectory" | "seccompDefault" | "sharedImages"
+>;
+
+export interface ContainersPartOptions {
+  readonly hostInfo: HostInfo;
+  readonly node: Pick<NodePart, "refresh">;
+  readonly volumes: Pick<VolumesPart, "volumes" | "devices" | "references">;
+  readonly settings: ContainerSettings;
+}
+
+export function createContainersPart(
+  base: KubeletBase,
+  { hostInfo, node, volumes, settings }: ContainersPartOptions,
+): ContainersPart {
+  const { world, client, runtime, host, events, directory, driverDirectory } = base;
+  const names = { clusterDns: settings.clusterDns, clusterDomain: settings.clusterDomain };
+  const services = createInformer({ world, client, resource: resourceReferences.services });
+  const images = createImageManager({
+    world,
+    runtime,
+    events,
+    shared: settings.sharedImages,
+    privateImages: new PrivateImages({ host, images: runtime.images, file: `${directory}/private-images.json` }),
+    onPulled: node.refresh,
+  });
+  const logRoot = settings.logDirectory ?? `${directory}/logs`;
+  const logs = createPodLogs(host, logRoot);
+  const start = createContainerStarter({
+    world,
+    runtime,
+    host,
+    events,
+    images,
+    volumes: volumes.volumes,
+    devices: volumes.devices,
+    references: volumes.references,
+    names,
+    podDirectory: podDirectoriesOf(directory),
+    logs,
+    features: hostInfo.runtimeVersion,
+    services: () => services.list(),
+    machine: hostInfo.machine,
+    seccomp: { isDefault: settings.seccompDefault ?? true, directory: `${driverDirectory}/seccomp` },
+  });
+  return {
+    start,
+    images,
+    logs,
+    logRoot,
+    names,
+    async loadServices() {
+      services.start();
+      await services.synced;
+    },
+    [Symbol.dispose]: () => services.stop(),
+  };
+}

@@ -1,0 +1,19 @@
+/** The policies of a kubelet that is given none. */
+import type { EvictionPolicy } from "./eviction-manager.ts";
+import { defaultHardThresholds, thresholdsOf } from "./thresholds.ts";
+import type { ImagePolicy } from "./unused-images.ts";
+
+const minuteMs = 60_000;
+const none = new Map<never, never>();
+
+export const defaultEviction: EvictionPolicy = {
+  thresholds: thresholdsOf({ hard: defaultHardThresholds, soft: none, softGracePeriodMs: none, minimumReclaim: none }),
+  transitionPeriodMs: 5 * minuteMs,
+  podGraceSecondsMax: 0,
+};
+
+export const defaultImagePolicy: ImagePolicy = {
+  highThresholdPercent: undefined,
+  lowThresholdPercent: 80,
+  minimumAgeMs: 2 * minuteMs,
+};

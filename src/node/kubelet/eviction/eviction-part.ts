@@ -1,0 +1,68 @@
+/** The part of the kubelet that protects the node when memory, disks or process ids run short. */
+import type { KubeletBase } from "../base.ts";
+import type { NodePart } from "../node/node-part.ts";
+import type { KubeletOptions } from "../options.ts";
+import type { PodsPart } from "../pod/pods-part.ts";
+import type { VolumeManager } from "../volumes/volume-manager.ts";
+import { defaultEviction, defaultImagePolicy } from "./defaults.ts";
+import { EvictionManager } from "./eviction-manager.ts";
+import { ImageCollector } from "./image-collector.ts";
+import { createMeasurePod } from "./measure-pod.ts";
+import { StorageWatch } from "./storage-watch.ts";
+
+export interface EvictionPart extends Disposable {
+  /** Resolves when the conditions of the node are known. */
+  watchPressure(): Promise<void>;
+  /** Begins to remove unused images and to enforce the limits of local storage. Every pod must have its worker. */
+  watchPods(): Promise<void>;
+}
+
+export interface EvictionPartOptions {
+  readonly node: Pick<NodePart, "follow" | "refresh">;
+  readonly pods: Pick<PodsPart, "workers" | "runtimeCache">;
+  readonly volumes: VolumeManager;
+  readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection">;
+}
+
+export function createEvictionPart(
+  { world, runtime, host, events, directory }: KubeletBase,
+  { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionPartOptions,
+): EvictionPart {
+  const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes });
+  const evictable = () => workers.evictable;
+  const storageWatch = new StorageWatch({ world, measurePod, pods: evictable });
+  const imageCollector = new ImageCollector({
+    world,
+    runtime,
+    events,
+    directory,
+    policy: settings.imageGarbageCollection ?? defaultImagePolicy,
+    pods: () => evictable().map(({ pod }) => pod),
+    onRemoved: node.refresh,
+  });
+  const eviction = new EvictionManager({
+    world,
+    runtime,
+    events,
+    directory,
+    measurePod,
+    pods: evictable,
+    policy: settings.eviction ?? defaultEviction,
+    async reclaimDisk() {
+      await workers.removeEndedContainers();
+      await imageCollector.removeUnused();
+    },
+    onConditionsChanged: node.refresh,
+  });
+  node.follow({ pressure: () => eviction.conditions });
+  return {
+    watchPressure: () => eviction.start(),
+    async watchPods() {
+      await imageCollector.start();
+      storageWatch.start();
+    },
+    [Symbol.dispose]() {
+      for (const each of [eviction, storageWatch, imageCollector]) each.stop();
+    },
+  };
+}

@@ -1,0 +1,44 @@
+/** What the kubelet reads once from its machine and its runtime, before it builds its parts. */
+import type { DnsConfig, RuntimeVersion } from "#node/runtime/index.ts";
+import type { KubeletBase } from "../base.ts";
+import type { Machine } from "../host.ts";
+import type { KubeletOptions } from "../options.ts";
+import { hugePageCapacity } from "./huge-pages.ts";
+
+export interface HostInfo {
+  readonly machine: Machine;
+  readonly capacity: Readonly<Record<string, string>>;
+  readonly dns: DnsConfig;
+  readonly runtimeVersion: RuntimeVersion;
+  readonly podPidsLimit: number;
+}
+
+const defaultMaxPods = 110;
+
+/** Also starts the runtime, and makes the kubelet's directory. */
+export async function readHostInfo(
+  { host, runtime, directory }: Pick<KubeletBase, "host" | "runtime" | "directory">,
+  settings: Pick<KubeletOptions, "capacity" | "maxPods" | "podPidsLimit">,
+): Promise<HostInfo> {
+  const machine = await host.machine();
+  const dns = await host.resolvConf();
+  await runtime.start();
+  const capacity = settings.capacity ?? capacityOf(machine, settings.maxPods ?? defaultMaxPods);
+  await host.makeDirectory(directory, 0o700);
+  const { supplies } = await runtime.nodeStats(directory);
+  const podPidsLimit = settings.podPidsLimit ?? Math.floor((supplies["pid.available"]?.capacity ?? 0) / 2);
+  return { machine, dns, capacity, podPidsLimit, runtimeVersion: await runtime.version() };
+}
+
+const capacityOf = (
+  { cpus, memoryBytes, diskBytes, hugePages }: Machine,
+  maxPods: number,
+): Readonly<Record<string, string>> => ({
+  cpu: String(cpus),
+  memory: `${Math.floor(memoryBytes / 1024)}Ki`,
+  "ephemeral-storage": `${Math.floor(diskBytes / 1024)}Ki`,
+  pods: String(maxPods),
+  "hugepages-1Gi": "0",
+  "hugepages-2Mi": "0",
+  ...hugePageCapacity(hugePages),
+});

@@ -1,0 +1,122 @@
+/** The part of the kubelet that keeps its Node object and its Lease. */
+import { createInformer, resourceReferences } from "#api/client/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
+import type { KubeletBase } from "../base.ts";
+import type { DownwardFacts } from "../containers/downward-api.ts";
+import { allocatableOf } from "../eviction/allocatable.ts";
+import { defaultEviction } from "../eviction/defaults.ts";
+import type { PressureCondition } from "../eviction/pressure.ts";
+import type { KubeletOptions } from "../options.ts";
+import type { HostInfo } from "./host-info.ts";
+import { withoutHugePages } from "./huge-pages.ts";
+import { NodeAgent, type NodeAgentOptions } from "./node-agent.ts";
+import type { NodeFacts } from "./node-status.ts";
+
+export interface NodePart extends Disposable {
+  /** It is the Node as last read or written, and undefined before the registration. */
+  readonly object: Node | undefined;
+  /** The downward API and admission use these facts. */
+  readonly facts: Omit<DownwardFacts, "podIps">;
+  /** Asks the present state of the node, from the parts that `follow` has named. */
+  readonly state: NodeState;
+  /** A part that knows some of the node's state says so here. It must call `refresh` when that changes. */
+  follow(sources: Partial<NodeState>): void;
+  /** Writes the status soon, if it has changed. */
+  readonly refresh: () => void;
+  /** Resolves when the Node exists and its Lease is held. `onHeartbeat` is told of each renewal from now on. */
+  register(onHeartbeat: HeartbeatListener): Promise<void>;
+  /** Begins to watch the Node for changes that others make. */
+  watch(): void;
+}
+
+type HeartbeatListener = NonNullable<NodeAgentOptions["onHeartbeat"]>;
+
+export interface NodeState {
+  readonly pressure: () => ReadonlySet<PressureCondition>;
+  readonly isShuttingDown: () => boolean;
+  readonly volumesInUse: () => readonly string[];
+}
+
+type NodeSettings = Pick<
+  KubeletOptions,
+  | "addresses"
+  | "allocatable"
+  | "eviction"
+  | "labels"
+  | "taints"
+  | "version"
+  | "port"
+  | "leasePeriodMs"
+  | "leaseDurationSeconds"
+>;
+
+const defaultLeasePeriodMs = 1000;
+const defaultLeaseDurationSeconds = 40;
+const statusPeriodMs = 5 * 60_000;
+
+export function createNodePart(
+  { world, client, runtime, nodeName }: KubeletBase,
+  hostInfo: HostInfo,
+  settings: NodeSettings,
+): NodePart {
+  const { addresses } = settings;
+  const { thresholds } = settings.eviction ?? defaultEviction;
+  const allocatable = settings.allocatable ?? withoutHugePages(allocatableOf(hostInfo.capacity, thresholds));
+  const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
+  const state: NodeState = { pressure: () => new Set(), isShuttingDown: () => false, volumesInUse: () => [] };
+  let onHeartbeat: HeartbeatListener = () => () => undefined;
+
+  const agent = new NodeAgent({
+    world,
+    client,
+    statusPeriodMs,
+    leasePeriodMs: settings.leasePeriodMs ?? defaultLeasePeriodMs,
+    leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
+    onHeartbeat: () => onHeartbeat(),
+    facts: async (): Promise<NodeFacts> => ({
+      nodeName,
+      addresses,
+      capacity: hostInfo.capacity,
+      allocatable,
+      labels: settings.labels ?? {},
+      taints: settings.taints ?? [],
+      machine: hostInfo.machine,
+      kubeletVersion: settings.version,
+      runtimeVersion: hostInfo.runtimeVersion,
+      kubeletPort: settings.port,
+      images: await runtime.images.list(),
+      pressure: state.pressure(),
+      notReady: state.isShuttingDown() ? "node is shutting down" : runtime.problem?.(),
+      volumesInUse: state.volumesInUse(),
+    }),
+  });
+  const fieldSelector = `metadata.name=${nodeName}`;
+  const informer = createInformer({ world, client, resource: resourceReferences.nodes, fieldSelector });
+  const stack = new DisposableStack();
+  stack.defer(() => informer.stop());
+  stack.defer(() => agent.stop());
+
+  return {
+    get object() {
+      return agent.node;
+    },
+    facts: { nodeName, hostIps, allocatable },
+    state,
+    follow: (sources) => void Object.assign(state, sources),
+    refresh: () => void agent.refresh(),
+    register(listener) {
+      onHeartbeat = listener;
+      return agent.start();
+    },
+    watch() {
+      stack.defer(
+        informer.subscribe((change) => {
+          if (change.type !== "deleted")
+            agent.observe(change.object, change.type === "updated" ? change.old : undefined);
+        }),
+      );
+      informer.start();
+    },
+    [Symbol.dispose]: () => stack.dispose(),
+  };
+}

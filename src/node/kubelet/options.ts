@@ -1,0 +1,67 @@
+/** What a kubelet is given. */
+import type { Client } from "#api/client/index.ts";
+import type { Taint } from "#api/types/core.v1.ts";
+import type { World } from "#lib/base/index.ts";
+import type { Runtime } from "#node/runtime/index.ts";
+import type { SharedImages } from "./containers/images.ts";
+import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
+import type { ImagePolicy } from "./eviction/unused-images.ts";
+import type { KubeletHost } from "./host.ts";
+import type { NodeFacts } from "./node/node-status.ts";
+import type { PluginCall } from "./plugins/plugin-call.ts";
+import type { AdmitToNetwork } from "./pod/pod-worker.ts";
+import type { NodeShutdownOptions } from "./shutdown/node-shutdown.ts";
+
+export interface KubeletOptions {
+  readonly world: World;
+  readonly client: Client;
+  readonly runtime: Runtime;
+  readonly host: KubeletHost;
+  readonly nodeName: string;
+  /** It holds the directories and volumes of pods. */
+  readonly directory: string;
+  /** It holds the logs of containers (`pod-logs.ts`). The default is `<directory>/logs`. */
+  readonly logDirectory?: string;
+  readonly addresses: NodeFacts["addresses"];
+  /** The default is all that the machine has. */
+  readonly capacity?: Readonly<Record<string, string>>;
+  /** The default is the capacity without what the eviction thresholds keep free. */
+  readonly allocatable?: Readonly<Record<string, string>>;
+  readonly maxPods?: number;
+  /** Containers that name no seccomp profile get `RuntimeDefault`, unless this is false. */
+  readonly seccompDefault?: boolean;
+  /** A pod may have this many processes and threads. The default is half of what the machine allows. */
+  readonly podPidsLimit?: number | undefined;
+  /** It limits the delay before the restart of a container. The default is 5 minutes. */
+  readonly restartDelayMsMax?: number | undefined;
+  /** The default is `defaultEviction`. */
+  readonly eviction?: EvictionPolicy;
+  readonly imageGarbageCollection?: ImagePolicy;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** The Node gets these when it is created. */
+  readonly taints?: readonly Taint[];
+  readonly clusterDns: readonly string[];
+  readonly clusterDomain: string;
+  /** An example is `v1.36.0+kubun`. */
+  readonly version: string;
+  /** The Node names this port as that of the kubelet's server. */
+  readonly port: number;
+  /** Without it, every pod may use the network at once. */
+  readonly admitToNetwork?: AdmitToNetwork;
+  /** Returns the metrics of other components of the node, in Prometheus' text format. */
+  readonly moreMetrics?: () => Promise<string>;
+  /** Answers `/check`, for `agent check`. Without it, the path does not exist. */
+  readonly check?: (query: URLSearchParams) => Promise<object>;
+  /** It has the images that were loaded on nodes of the cluster. */
+  readonly sharedImages?: SharedImages | undefined;
+  /** Drivers of devices and volumes register and mount below it. The default is `directory`. */
+  readonly driverDirectory?: string;
+  /** Calls drivers. The default is gRPC over their sockets. */
+  readonly callPlugin?: PluginCall;
+  /** It holds the manifests of static pods. */
+  readonly manifestDirectory?: string | undefined;
+  /** Without it, a shutdown of the machine does not wait for pods. */
+  readonly shutdown?: Pick<NodeShutdownOptions, "source" | "periods"> | undefined;
+  readonly leasePeriodMs?: number;
+  readonly leaseDurationSeconds?: number;
+}

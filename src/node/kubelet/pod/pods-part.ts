@@ -1,0 +1,212 @@
+/** The part of the kubelet that has a worker for each pod, gives the workers their input, and reports their results. */
+import type { Informer } from "#api/client/index.ts";
+import { isMirrorPod, mirrorAnnotation } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
+import { type KubeletBase, podDirectoriesOf, podsDirectoryOf } from "../base.ts";
+import type { ContainersPart } from "../containers/containers-part.ts";
+import type { HostInfo } from "../node/host-info.ts";
+import type { NodePart } from "../node/node-part.ts";
+import type { KubeletOptions } from "../options.ts";
+import { createProbeManager } from "../probes/probe-manager.ts";
+import { PodsApi } from "../server/pods-api.ts";
+import { MirrorPods } from "../static/mirror-pods.ts";
+import { StaticPods } from "../static/static-pods.ts";
+import { ProbeCounts } from "../stats/probe-metrics.ts";
+import { TerminationCounts } from "../stats/termination-metrics.ts";
+import type { VolumesPart } from "../volumes/volumes-part.ts";
+import { Fences } from "./fences.ts";
+import { PodWorkers } from "./pod-workers.ts";
+import { createRuntimeCache, type RuntimeCache } from "./runtime-cache.ts";
+import { createStatusWriter, type StatusWriter } from "./status-writer.ts";
+
+export interface PodsPart extends Disposable {
+  readonly workers: PodWorkers;
+  readonly runtimeCache: RuntimeCache;
+  readonly statuses: StatusWriter;
+  readonly fences: Fences;
+  readonly probeCounts: ProbeCounts;
+  readonly terminations: TerminationCounts;
+  readonly podsApi: PodsApi;
+  /** Returns the pods of the API and the static pods, without mirror pods. */
+  readonly list: () => readonly Pod[];
+  /** Static pods run without an API server. */
+  startStaticPods(): Promise<void>;
+  /** Resolves when every pod of the API has a worker. `boundPods` must have synced. */
+  followApi(): Promise<void>;
+}
+
+export interface PodsPartOptions {
+  readonly hostInfo: HostInfo;
+  readonly node: Pick<NodePart, "object" | "facts" | "state" | "refresh">;
+  readonly volumes: VolumesPart;
+  readonly containers: ContainersPart;
+  /** It has the pods that the API has bound to this node. */
+  readonly boundPods: Informer<Pod>;
+  readonly settings: Pick<
+    KubeletOptions,
+    "admitToNetwork" | "manifestDirectory" | "restartDelayMsMax" | "sharedImages"
+  >;
+}
+
+/** Probes, statuses, fences and static pods each serve the workers and call them back, so they are built together. */
+export function createPodsPart(base: KubeletBase, options: PodsPartOptions): PodsPart {
+  const { world, client, runtime, host, events, nodeName, directory } = base;
+  const { hostInfo, node, volumes, containers, boundPods, settings } = options;
+  const isShuttingDown = () => node.state.isShuttingDown();
+  const runtimeCache = createRuntimeCache(runtime);
+  const podsApi = new PodsApi();
+  const terminations = new TerminationCounts();
+  const probeCounts = new ProbeCounts();
+
+  const probes = createProbeManager({
+    world,
+    runtime,
+    host,
+    onChange: (podUid) => workers.get(podUid)?.wake(),
+    onRun: (run) => probeCounts.add(run),
+    onProblem({ podUid, container, kind, ok, output }) {
+      const pod = workers.get(podUid)?.pod;
+      if (pod === undefined) return;
+      const probe = `${kind[0]!.toUpperCase()}${kind.slice(1)} probe`;
+      if (ok) events.container(pod, container, "Warning", "ProbeWarning", `${probe} warning: ${output}`);
+      else events.container(pod, container, "Warning", "Unhealthy", `${probe} failed: ${output}`);
+    },
+  });
+  const onWritten = (pod: Pod) => workers.get(pod.metadata.uid) && workers.accept(pod);
+  const statuses = createStatusWriter({ world, client, onWritten });
+  const fences = new Fences({
+    log: world.log,
+    client,
+    runtime,
+    pods: () => workers.pods,
+    sandboxes: async (uid) => (await runtimeCache.pod(uid)).sandboxes,
+  });
+  const workers: PodWorkers = new PodWorkers({
+    world,
+    client,
+    runtime,
+    host,
+    events,
+    podsDirectory: podsDirectoryOf(directory),
+    podDirectory: podDirectoriesOf(directory),
+
+    features: hostInfo.runtimeVersion,
+    machineDns: hostInfo.dns,
+    pidsLimit: hostInfo.podPidsLimit,
+    facts: node.facts,
+    node: () => node.object,
+    pressure: () => node.state.pressure(),
+    isShuttingDown,
+
+    volumes: volumes.volumes,
+    devices: volumes.devices,
+    references: volumes.references,
+    podsOfDrivers: volumes.podsOfDrivers,
+
+    startContainer: containers.start,
+    images: containers.images,
+    logs: containers.logs,
+    logRoot: containers.logRoot,
+    names: containers.names,
+    admitToNetwork: settings.admitToNetwork ?? (() => Promise.resolve(undefined)),
+    restartDelayMsMax: settings.restartDelayMsMax,
+
+    runtimeCache,
+    probes,
+    statuses,
+    podsApi,
+    terminations,
+    extendFence: (pod, sandboxId) => fences.extend(pod, sandboxId),
+    staticPods: {
+      report: (pod, status) => staticPods?.report(pod, status),
+      removed: (uid) => staticPods?.removed(uid),
+    },
+  });
+  const mirrors: MirrorPods = new MirrorPods({
+    world,
+    client,
+    pods: boundPods,
+    statuses,
+    staticPods: () => staticPods?.pods ?? [],
+    node: () => (boundPods.hasSynced ? node.object : undefined),
+  });
+  const staticPods: StaticPods | undefined = settings.manifestDirectory
+    ? new StaticPods({
+        world,
+        host,
+        events,
+        nodeName,
+        workers,
+        runtimeCache,
+        mirrors,
+        isShuttingDown,
+        directory: settings.manifestDirectory,
+      })
+    : undefined;
+
+  const stack = new DisposableStack();
+  for (const each of [mirrors, staticPods, probes, workers]) stack.defer(() => each?.stop());
+  stack.defer(
+    runtime.onChange((sandboxId) => {
+      if (sandboxId === "") node.refresh();
+      runtimeCache.invalidate();
+      workers.get(runtimeCache.uidOfSandbox(sandboxId))?.wake();
+    }),
+  );
+  const retryPulls = async (): Promise<void> => {
+    for (const uid of await containers.images.forgetShared()) workers.get(uid)?.imageArrived();
+  };
+  if (settings.sharedImages) stack.defer(settings.sharedImages.onLoaded(() => void retryPulls()));
+  volumes.onChange((podUid) => {
+    const uids = podUid === undefined ? workers.pods.map(({ metadata }) => metadata.uid) : [podUid];
+    for (const uid of uids) workers.get(uid)?.referencesChanged();
+  });
+
+  return {
+    workers,
+    runtimeCache,
+    statuses,
+    fences,
+    probeCounts,
+    terminations,
+    podsApi,
+    list: () => [...[...boundPods.list()].filter((pod) => !isMirrorPod(pod)), ...(staticPods?.pods ?? [])],
+    startStaticPods: async () => staticPods?.start(),
+    async followApi() {
+      const unsubscribe = await followPods(boundPods, { workers, mirrors, statuses });
+      if (stack.disposed) return unsubscribe();
+      stack.defer(unsubscribe);
+      podsApi.isReady = true;
+    },
+    [Symbol.dispose]: () => stack.dispose(),
+  };
+}
+
+/** Gives the pods of the API to the workers. The informer must be complete. Resolves with the function that ends this. */
+async function followPods(
+  pods: Informer<Pod>,
+  { workers, mirrors, statuses }: { workers: PodWorkers; mirrors: MirrorPods; statuses: StatusWriter },
+): Promise<() => void> {
+  const listed = () => [...pods.list()].filter((pod) => !isMirrorPod(pod));
+  const uids = () => new Set(listed().map(({ metadata }) => metadata.uid!));
+  // Pods that were admitted before a restart come first. New ones get the room that is left.
+  const admitted = listed().filter(({ status }) => status?.startTime);
+  await workers.restore(admitted);
+  await workers.removeOrphans(uids());
+  const present = uids();
+  for (const { metadata } of admitted) if (!present.has(metadata.uid!)) workers.remove(metadata.uid!);
+
+  const remove = (pod: Pod) =>
+    isMirrorPod(pod) ? statuses.forget(pod.metadata.uid!) : workers.remove(pod.metadata.uid!);
+  mirrors.sync();
+  return pods.subscribe((change) => {
+    const { object } = change;
+    // The informer missed the deletion: another pod has the same name now.
+    if (change.type === "updated" && change.old.metadata.uid !== object.metadata.uid) remove(change.old);
+    if (change.type === "deleted") remove(object);
+    else if (!isMirrorPod(object)) workers.accept(object);
+    if (!isMirrorPod(object)) return;
+    mirrors.sync();
+    workers.get(object.metadata.annotations?.[mirrorAnnotation])?.wake();
+  });
+}

@@ -1,0 +1,110 @@
+/** The part of the kubelet that prepares what a pod needs before its containers start: volumes and devices. */
+import type { Pod } from "#api/types/core.v1.ts";
+import { type KubeletBase, podDirectoriesOf } from "../base.ts";
+import { Drivers } from "../devices/drivers.ts";
+import { PreparedClaims } from "../devices/prepared-claims.ts";
+import type { NodePart } from "../node/node-part.ts";
+import type { PluginCall } from "../plugins/plugin-call.ts";
+import { PluginRegistry } from "../plugins/plugin-registry.ts";
+import { createStorage } from "../storage/create-storage.ts";
+import type { LocalVolumes } from "../storage/local-volumes.ts";
+import type { PodStorage } from "../storage/pod-storage.ts";
+import { CertificateSources } from "./certificate-sources.ts";
+import { createReferenceCache, type ReferenceCache } from "./configmaps-and-secrets.ts";
+import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
+
+export interface VolumesPart extends Disposable {
+  readonly volumes: VolumeManager;
+  readonly devices: PreparedClaims;
+  /** It has the ConfigMaps and Secrets that pods refer to. */
+  readonly references: ReferenceCache;
+  readonly localVolumes: LocalVolumes;
+  readonly measureClaims: PodStorage["measure"];
+  /** Returns the uids of the pods for which drivers have prepared or mounted something. */
+  readonly podsOfDrivers: () => readonly string[];
+  /** Tells `listener` the uid of a pod whose sources have changed. Undefined means all pods: a driver has registered. */
+  onChange(listener: (podUid: string | undefined) => void): void;
+  /** Reads what an earlier kubelet has recorded on the disk. */
+  load(): Promise<void>;
+  /** The registration of a CSI driver changes the Node, so that must exist. */
+  startDrivers(): Promise<void>;
+}
+
+export interface VolumesPartOptions {
+  readonly node: Pick<NodePart, "object" | "follow" | "refresh">;
+  /** Returns the pods that the API has bound to this node. */
+  readonly boundPods: () => Iterable<Pod>;
+  readonly callPlugin: PluginCall;
+}
+
+export function createVolumesPart(
+  base: KubeletBase,
+  { node, boundPods, callPlugin: call }: VolumesPartOptions,
+): VolumesPart {
+  const { world, client, host, events, nodeName, directory, driverDirectory } = base;
+  const podDirectory = podDirectoriesOf(directory);
+  const listeners: ((podUid: string | undefined) => void)[] = [];
+  const onChange = (podUid?: string): void => {
+    for (const listener of listeners) listener(podUid);
+  };
+
+  const references = createReferenceCache({ world, client, onChange });
+  const certificates = new CertificateSources({ world, client, events, nodeName, onChange });
+  const plugins = new PluginRegistry({
+    world,
+    host,
+    call,
+    directory: `${driverDirectory}/plugins_registry`,
+    onRegistered: () => onChange(),
+  });
+  const storage = createStorage({
+    world,
+    client,
+    host,
+    events,
+    references,
+    plugins,
+    call,
+    nodeName,
+    root: driverDirectory,
+    directory,
+    podDirectory,
+    node: () => node.object,
+    pods: boundPods,
+    onInUseChanged: node.refresh,
+  });
+  node.follow({ volumesInUse: () => storage.csi.inUse });
+  const volumes = createVolumeManager({
+    world,
+    client,
+    host,
+    references,
+    certificates,
+    podDirectory,
+    storage: storage.pods,
+  });
+  const drivers = new Drivers({ world, client, nodeName, plugins });
+  const devices = new PreparedClaims({ world, client, host, drivers, call, directory: `${directory}/resource-claims` });
+
+  return {
+    volumes,
+    devices,
+    references,
+    localVolumes: storage.local,
+    measureClaims: (pod) => storage.pods.measure(pod),
+    podsOfDrivers: () => [...devices.podUids(), ...storage.csi.podUids()],
+    onChange: (listener) => void listeners.push(listener),
+    async load() {
+      await devices.load();
+      await storage.csi.load();
+    },
+    async startDrivers() {
+      await plugins.start();
+      await drivers.start();
+      await storage.drivers.start();
+    },
+    [Symbol.dispose]() {
+      for (const each of [certificates, plugins, storage.drivers, drivers, devices, references]) each.stop();
+    },
+  };
+}
