@@ -1,5 +1,5 @@
 /** The kubelet itself, with its server on port 10250 and the socket of its Pods API. */
-import { createKubelet, type KubeletOptions } from "#node/kubelet/index.ts";
+import { createKubelet, type KubeletOptions, withSimulatedProbes } from "#node/kubelet/index.ts";
 import { createLinuxHost, createLogind, serveKubelet, servePodsApi } from "#node/kubelet/io.ts";
 import { defineComponent, started, whileRunning } from "../../components/component.ts";
 import { agentCommand } from "../../config/agent-command.ts";
@@ -34,11 +34,12 @@ export const kubelet = defineComponent({
       const current = policies.current();
       return current === undefined ? "NetworkPolicies start again" : current.admit(pod, podAddresses);
     };
+    const host = createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() });
     const instance = await createKubelet({
       world,
       client: connectToApi(api.kubelet, "kubelet"),
       runtime: runtime.runtime,
-      host: createLinuxHost({ directory: paths.kubelet, agentCommand: agentCommand() }),
+      host: config.runtime === "simulated" ? withSimulatedProbes(host) : host,
       nodeName: config.nodeName,
       directory: paths.kubelet,
       driverDirectory: config.driverDir,
