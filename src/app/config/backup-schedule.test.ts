@@ -11,3 +11,13 @@ test("a schedule is in UTC, and is written as that of a CronJob", () => {
 test.each(["never", "0 0 30 2 *"])("%s is refused before the node starts", (snapshotSchedule) => {
   expect(() => resolveConfig({ snapshotSchedule })).toThrow("is no schedule");
 });
+
+test.each(["0 3 * * 7", "0 3 * * 5-7", "0 3 * * 1-7/3", "0 3 * * Sunday", "0 3 * March Monday-Friday", "@weekly"])(
+  "%s means what it means in a crontab",
+  (expression) => {
+    for (let day = 1; day <= 7; day++) {
+      const after = new Date(Date.UTC(2026, 0, day, 12));
+      expect(nextTimeOrNone(expression, after.getTime())).toBe(Bun.cron.parse(expression, after)!.getTime());
+    }
+  },
+);
