@@ -1,9 +1,10 @@
 /** The parts of a node run in processes of their own. A fault in one is unnoticed by clients of the others. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import type { Status } from "#cli/commands/status.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
-import { Cluster, obstacle } from "./harness.ts";
+import { Cluster, obstacle, request } from "./harness.ts";
 import { buildSelf, selfImage } from "./images.ts";
 
 describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
@@ -54,4 +55,26 @@ describe.skipIf(cannotRun(obstacle))("a part that fails", () => {
       );
     });
   }
+
+  test("an HTTP proxy whose port is taken is a problem in the status, until the port is free", async () => {
+    const problems = async () => {
+      const { stdout } = await cluster.cli(["status", "-o", "json"]);
+      return (JSON.parse(stdout) as Status).problems.filter(({ code }) => code === "ComponentUnhealthy");
+    };
+    await cluster.must(["expose", "pod/web", "--port=8080"]);
+    {
+      using _otherServer = Bun.listen({ hostname: "127.0.0.1", port: 80, socket: { data() {} } });
+      await cluster.must(["create", "ingress", "web", "--rule=/*=web:8080"]);
+      await eventually("the problem", async () => (await problems()).length > 0);
+      expect(await problems()).toMatchObject([
+        { parameters: { component: "ingress" }, detail: expect.stringContaining("127.0.0.1:80: the port is taken by") },
+      ]);
+      expect(await cluster.cli(["status"])).toMatchObject({
+        code: 1,
+        stdout: expect.not.stringContaining("No problems"),
+      });
+    }
+    await eventually("an answer", () => request("http://127.0.0.1/").then(Boolean, () => false));
+    await eventually("no problem", async () => (await problems()).length === 0);
+  });
 });

@@ -1,16 +1,23 @@
 /** Derives the problems of a cluster from its objects. The time is linear in the number of objects. */
 import { parseTime } from "../meta/time.ts";
 import { type Finding, identityOf, lastSeen, type Problem, type Rule, type RuleContext, subjectOf } from "./problem.ts";
-import { certificateProblems, extensionProblems, nodeProblems, storeProblems } from "./rules/cluster.ts";
+import {
+  certificateProblems,
+  componentProblems,
+  extensionProblems,
+  nodeProblems,
+  storeProblems,
+} from "./rules/cluster.ts";
 import { ingressCertificateProblems, ingressProblems, serviceProblems } from "./rules/network.ts";
 import { podProblems } from "./rules/pods.ts";
 import { claimProblems, deletionProblems } from "./rules/storage.ts";
 import { creationProblems, jobProblems, rolloutProblems } from "./rules/workloads.ts";
-import type { ClusterState } from "./state.ts";
+import type { ClusterState, LocalState } from "./state.ts";
 
 /** Causes come before their effects, and the result keeps this order within a severity. */
 const rules: readonly Rule[] = [
   storeProblems,
+  componentProblems,
   nodeProblems,
   certificateProblems,
   extensionProblems,
@@ -32,7 +39,7 @@ export interface Observation {
 }
 
 /** Critical problems come first. */
-export function findProblems(state: ClusterState, observation: Observation): readonly Problem[] {
+export function findProblems(state: ClusterState & LocalState, observation: Observation): readonly Problem[] {
   const context = contextOf(state, observation);
   const problems = new Map<string, Problem>();
   for (const rule of rules) {

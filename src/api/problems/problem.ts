@@ -1,7 +1,7 @@
 /** What a problem consists of, and what rules get to find one. */
 import type { Event } from "../types/core.v1.ts";
 import type { ObjectMeta } from "../types/meta.v1.ts";
-import type { ClusterState } from "./state.ts";
+import type { ClusterState, LocalState } from "./state.ts";
 import type { ProblemCode } from "./texts.ts";
 
 export interface Problem {
@@ -36,7 +36,7 @@ export interface Finding extends Omit<Problem, "id" | "parameters"> {
   readonly part?: string | undefined;
 }
 
-export type Rule = (state: ClusterState, context: RuleContext) => Iterable<Finding>;
+export type Rule = (state: ClusterState & LocalState, context: RuleContext) => Iterable<Finding>;
 
 export interface RuleContext {
   /** Milliseconds since a time of an object. 0 if the time is absent. */

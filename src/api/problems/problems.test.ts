@@ -79,6 +79,9 @@ const examples: Record<keyof typeof problemTexts, object> = {
   StoreWithoutLeader: { members: [voter("a"), voter("b"), voter("c")] },
   MemberDown: { members: [leader, voter("b"), voter("c", { isActive: false })] },
   MemberLostWrites: { members: [leader, voter("b", { lostEntries: 3 })] },
+  ComponentUnhealthy: {
+    localNode: { name: "n1", components: [{ name: "store" }, { name: "ingress", problem: "no port" }] },
+  },
   NodeSilent: { nodes: [node(condition("Ready", "Unknown"))], pods: [pod("a", crashing)] },
   NodeNotReady: { nodes: [node(condition("Ready", "False"))] },
   NodeMemoryPressure: { nodes: [node(condition("Ready", "True"), condition("MemoryPressure", "True"))] },

@@ -28,6 +28,15 @@ export interface ClusterState {
   readonly certificates?: { readonly warnings: readonly CertificateWarning[] };
 }
 
+/** Only the admin socket of a node tells this, so only `agent status` on that machine knows it. */
+export interface LocalState {
+  readonly localNode?: {
+    readonly name: string;
+    /** `problem` is absent if the component is healthy. */
+    readonly components: readonly { readonly name: string; readonly problem?: string }[];
+  };
+}
+
 /** A line of `agent member list`. */
 export interface StoreMember {
   readonly name: string;

@@ -16,6 +16,10 @@ export const problemTexts = {
     what: "The disk of {name} has lost {entries} writes that it had confirmed.",
     remedy: "Check the disk, and turn off write caches that do not survive a loss of power.",
   },
+  ComponentUnhealthy: {
+    what: 'The component "{component}" of the node {name} does not work.',
+    remedy: "Remove the cause. The agent keeps trying, so it needs no restart.",
+  },
   NodeSilent: {
     what: "The node {name} has stopped reporting. Pods on it: {pods}.",
     remedy: 'Check that the machine is on and reaches the servers. Run "agent status" and "agent check" there.',

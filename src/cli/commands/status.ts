@@ -87,9 +87,10 @@ export async function collectStatus(io: Io, options: StatusOptions): Promise<Sta
   const [node, { cluster, problem, state }] = await Promise.all([nodeStatus(dataDirectory), askCluster()]);
   // The replica of this node knows the members also when the API does not answer.
   const members = state?.members ?? node?.replica?.members ?? [];
-  const found = findProblems({ ...state, members }, { nowMs: Date.now() });
+  const localNode = node && { name: node.nodeName, components: node.agent?.components ?? [] };
+  const found = findProblems({ ...state, members, localNode }, { nowMs: Date.now() });
   const problems = found.map((each) => ({ ...each, ...explainProblem(each) }));
-  const healthy = cluster !== undefined && cluster.ready && problems.length + unhealthyComponents(node).length === 0;
+  const healthy = cluster !== undefined && cluster.ready && problems.length === 0;
   return { healthy, ...(node && { node }), ...(cluster && { cluster }), ...(problem && { problem }), problems };
 
   async function askCluster(): Promise<Pick<Status, "cluster" | "problem"> & { readonly state?: ClusterState }> {
@@ -175,22 +176,17 @@ export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
   };
 }
 
-const unhealthyComponents = (node: NodeStatus | undefined) =>
-  node?.agent?.components?.filter(({ problem }) => problem !== undefined) ?? [];
-
 const problemsShownMax = 20;
 
 export function formatStatus({ cluster, node, problem, problems }: Status, nowMs: number): string {
   const more = problems.length - problemsShownMax;
-  const unhealthy = unhealthyComponents(node);
   return [
     ...(node ? [formatNode(node)] : []),
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(problem === undefined ? [] : [line("API server", problem)]),
-    ...unhealthy.map(({ name, problem: what }) => line("Component", `${name}: ${what}`)),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${asTyped("agent status -o yaml")}\n`] : []),
-    ...(cluster?.ready && problems.length + unhealthy.length === 0 ? ["\nNo problems.\n"] : []),
+    ...(cluster?.ready && problems.length === 0 ? ["\nNo problems.\n"] : []),
   ].join("");
 }
 

@@ -18,6 +18,10 @@ const problemTexts: ProblemTexts = {
     what: "{name}의 디스크에서 이미 완료된 쓰기 {entries}건이 유실되었습니다.",
     remedy: "디스크를 점검하고, 정전 시 보존되지 않는 쓰기 캐시를 끄세요.",
   },
+  ComponentUnhealthy: {
+    what: '{name} 노드의 "{component}" 컴포넌트가 작동하지 않습니다.',
+    remedy: "원인을 제거하세요. 에이전트가 계속 재시도하므로 다시 시작할 필요는 없습니다.",
+  },
   NodeSilent: {
     what: "{name} 노드가 상태를 보고하지 않습니다. 이 노드의 파드: {pods}개.",
     remedy: '머신이 켜져 있고 서버에 연결되는지 확인하세요. 해당 머신에서 "agent status"와 "agent check"를 실행하세요.',

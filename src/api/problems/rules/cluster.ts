@@ -1,7 +1,7 @@
 /** Problems of the store, the nodes, their certificates, and extension servers. */
 import { findCondition, isConditionTrue } from "../../meta/conditions.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
-import type { ClusterState } from "../state.ts";
+import type { ClusterState, LocalState } from "../state.ts";
 
 const nodeNamed = (name: string) => ({ kind: "Node", name });
 
@@ -21,6 +21,22 @@ export function* storeProblems({ members = [] }: ClusterState): Iterable<Finding
       yield { code: "MemberDown", severity, object, parameters: { spare }, command };
     }
     if (entries) yield { code: "MemberLostWrites", severity: "critical", object, parameters: { entries }, command };
+  }
+}
+
+export function* componentProblems({ localNode }: LocalState): Iterable<Finding> {
+  if (localNode === undefined) return;
+  for (const { name: component, problem: detail } of localNode.components) {
+    if (detail === undefined) continue;
+    const object = nodeNamed(localNode.name);
+    yield {
+      code: "ComponentUnhealthy",
+      severity: "critical",
+      object,
+      part: component,
+      parameters: { component },
+      detail,
+    };
   }
 }
 
