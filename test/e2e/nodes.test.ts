@@ -13,7 +13,8 @@ describe.skipIf(cannotRun(obstacle))("three machines", () => {
   let first: Cluster;
 
   beforeAll(async () => {
-    cluster = new ThreeMachines();
+    // These tests need pods that stay where they are. node-loss.test.ts and slow-nodes.test.ts use the default of 4 s.
+    cluster = new ThreeMachines(["--node-lease-duration-seconds", "15"]);
     ({ machines, nodes, first } = cluster);
     await cluster.start();
   });

@@ -13,10 +13,17 @@ export interface PodPlace {
 export class ThreeMachines implements AsyncDisposable {
   readonly #segment = new Segment(3);
   readonly machines = this.#segment.machines;
-  readonly nodes = this.machines.map(
-    ({ name, inside }) => new Cluster(["--node-name", name, "--log-level", "warn"], { bind: "0.0.0.0", wrap: inside }),
-  );
-  readonly first = this.nodes[0]!;
+  readonly nodes: readonly Cluster[];
+  readonly first: Cluster;
+
+  /** Every agent gets `flags`. */
+  constructor(flags: readonly string[] = []) {
+    this.nodes = this.machines.map(
+      ({ name, inside }) =>
+        new Cluster(["--node-name", name, "--log-level", "warn", ...flags], { bind: "0.0.0.0", wrap: inside }),
+    );
+    this.first = this.nodes[0]!;
+  }
 
   /** Resolves when all pods are ready. */
   async start(): Promise<void> {

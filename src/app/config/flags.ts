@@ -89,6 +89,13 @@ const node = {
     default: "110",
     read: read.integer(1, 100_000),
   },
+  // The kubelet renews its Lease every second. The pods of a dead machine tolerate 5 s more, and so move within 10 s.
+  nodeLeaseDurationSeconds: {
+    flag: "--node-lease-duration-seconds <number>",
+    description: "how long the node may be silent before it is not ready",
+    default: "4",
+    read: read.integer(4, 300),
+  },
   restartDelayMsMax: {
     flag: "--max-container-restart-period <time>",
     description: "longest delay before a container that has ended starts again, from 1s to 5m",

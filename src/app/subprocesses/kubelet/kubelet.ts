@@ -11,12 +11,6 @@ import { allNodes, networkPolicies } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 
-/**
- * A node that is silent for longer is not ready. If its machine is dead, its pods are replaced within 10 s, because they
- * tolerate that for 5 s by default. The kubelet renews its Lease every second.
- */
-const leaseDurationSeconds = 4;
-
 export const kubelet = defineComponent({
   name: "kubelet",
   runsIn: "kubelet",
@@ -58,7 +52,7 @@ export const kubelet = defineComponent({
       clusterDomain: config.clusterDomain,
       version: kubernetesVersion,
       port: config.kubeletPort,
-      leaseDurationSeconds,
+      leaseDurationSeconds: config.nodeLeaseDurationSeconds,
       moreMetrics: () => readIngressMetrics(paths.ingressSocket),
       sharedImages: images?.shared,
       check: async (query) =>
