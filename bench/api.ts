@@ -322,20 +322,9 @@ function settle(code: number, body: Buffer, resolve: (body: Uint8Array) => void,
 
 function report(): void {
   if (isJson) {
-    const keys: Record<string, number> = { objects: options.objects, concurrency: options.concurrency };
-    for (const { operation, way, perSecond, p50Ms, p99Ms, cpuUs } of figures) {
-      const prefix = `${way}${operation[0]!.toUpperCase()}${operation.slice(1)}`;
-      keys[`${prefix}PerSecond`] = round(perSecond);
-      keys[`${prefix}P50Ms`] = round(p50Ms);
-      keys[`${prefix}P99Ms`] = round(p99Ms);
-      keys[`${prefix}CpuMicroseconds`] = round(cpuUs);
-    }
-    for (const { watchers, form, perSecond } of deliveries) keys[`${form}Watch${watchers}PerSecond`] = round(perSecond);
-    for (const [kind, microseconds] of Object.entries(bystanders)) {
-      keys[`patchWithBystanders${kind[0]!.toUpperCase()}${kind.slice(1)}CpuMicroseconds`] = round(microseconds);
-    }
-    keys["bytesPerObject"] = round(bytesPerObject);
-    process.stdout.write(`${JSON.stringify(keys)}\n`);
+    const { objects, concurrency } = options;
+    const patches = Object.entries(bystanders).map(([otherWatches, patchCpuUs]) => ({ otherWatches, patchCpuUs }));
+    console.log(JSON.stringify({ objects, concurrency, bytesPerObject, requests: figures, deliveries, patches }));
     return;
   }
   const row = (cells: readonly string[]) =>
@@ -353,8 +342,4 @@ function report(): void {
   );
   lines.push("", `memory: ${(bytesPerObject / 1024).toFixed(1)} KiB a pod`);
   process.stdout.write(`${lines.join("\n")}\n`);
-}
-
-function round(value: number): number {
-  return Math.round(value * 100) / 100;
 }

@@ -1,6 +1,6 @@
 /**
  * The cost of managedFields for a pod: processor time of each step, and stored bytes.
- * `bun bench/apply.ts`
+ * `bun bench/apply.ts [-o json]`
  */
 import {
   applyConfiguration,
@@ -15,6 +15,7 @@ import {
 } from "#api/index.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { pod } from "#test/integration/apiserver/fixtures.ts";
+import { printFigures } from "./support/agent.ts";
 
 const definition = findResource({ group: "", version: "v1", plural: "pods" })!;
 const requested = applyVersionOf(definition, "");
@@ -51,9 +52,11 @@ const steps: Readonly<Record<string, () => unknown>> = {
       }),
     ),
 };
-for (const [name, step] of Object.entries(steps)) console.log(`${name.padEnd(32)}${microseconds(step).toFixed(1)} µs`);
-const [bare, owned] = [object, live].map((each) => JSON.stringify(each).length);
-console.log(`${"bytes of a new pod".padEnd(32)}${bare}, with owners ${owned}`);
+printFigures({
+  ...Object.fromEntries(Object.entries(steps).map(([name, step]) => [`${name}, µs`, microseconds(step)])),
+  "a new pod, bytes": JSON.stringify(object).length,
+  "with managedFields, bytes": JSON.stringify(live).length,
+});
 
 /** The fastest of many rounds, because other programs on the machine only make a round slower. */
 function microseconds(step: () => unknown): number {

@@ -248,15 +248,7 @@ async function firstByte(stream: ReadableStream<Uint8Array>): Promise<void> {
 
 function report(figures: readonly Figures[]): void {
   if (isJson) {
-    const keys: Record<string, number> = { services: options.services, outstanding: options.outstanding };
-    for (const { server, question, perSecond, p50Ms, p99Ms, cpuMicroseconds } of figures) {
-      const prefix = `${server}${question[0]!.toUpperCase()}${question.slice(1)}`;
-      keys[`${prefix}PerSecond`] = Math.round(perSecond);
-      keys[`${prefix}P50Ms`] = Math.round(p50Ms * 1000) / 1000;
-      keys[`${prefix}P99Ms`] = Math.round(p99Ms * 1000) / 1000;
-      keys[`${prefix}CpuMicroseconds`] = Math.round(cpuMicroseconds * 10) / 10;
-    }
-    process.stdout.write(`${JSON.stringify(keys)}\n`);
+    console.log(JSON.stringify({ services: options.services, outstanding: options.outstanding, queries: figures }));
     return;
   }
   const row = (cells: readonly string[]) =>

@@ -130,13 +130,7 @@ function endpointsOf(index: number, round: number): string[] {
 function report(): void {
   const { mode, connects, changes } = options;
   if (isJson) {
-    const keys: Record<string, number | string> = { dataplane: mode, connects, changes };
-    for (const { services: count, ...each } of figures) {
-      for (const [name, value] of Object.entries(each)) {
-        keys[`services${count}${name[0]!.toUpperCase()}${name.slice(1)}`] = Math.round(value * 1000) / 1000;
-      }
-    }
-    process.stdout.write(`${JSON.stringify(keys)}\n`);
+    console.log(JSON.stringify({ dataplane: mode, connects, changes, sizes: figures }));
     return;
   }
   const row = (cells: readonly string[]) => cells.map((cell) => cell.padStart(14)).join("");

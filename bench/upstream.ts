@@ -1,23 +1,33 @@
 /**
  * kubun beside upstream Kubernetes: one client, one machine, one system after the other. Needs root, iproute2 and iptables.
  *
- *   bun bench/upstream.ts [--quick] [--publish]
+ *   bun bench/upstream.ts [--quick] [--record]
  *
- * Prints a table and draws dist/beside-upstream.svg. `--publish` also puts both into README.md and bench/RESULTS.md.
+ * Prints a table and draws dist/beside-upstream.svg. `--record` puts the table into bench/RESULTS.md, and the chart
+ * into docs, where README.md shows it.
  * The first run builds upstream's programs.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { cpus, loadavg, release, totalmem } from "node:os";
-import { mustRun } from "#scripts/run.ts";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { resultsPath } from "#scripts/bench/results.ts";
+import { describeMachine, refusalOf } from "#scripts/recording/conditions.ts";
+import { readConditions, writeSection } from "#scripts/recording/io.ts";
 import { drawChart } from "./upstream/chart.ts";
 import { runIsolated } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/programs.ts";
-import { type Comparison, formatTable, replaceSection, systemNames } from "./upstream/report.ts";
+import { type Comparison, formatTable, systemNames } from "./upstream/report.ts";
 import { type Figures, fullSizes, quickSizes } from "./upstream/rows.ts";
 
 const sizes = process.argv.includes("--quick") ? quickSizes : fullSizes;
 const upstreamVersions = await ensureUpstream();
-const load = loadavg()[0]!;
+const conditions = await readConditions();
+const isRecording = process.argv.includes("--record");
+const flags = process.argv.slice(2).filter((word) => word !== "--record");
+const refusal = isRecording ? refusalOf(flags, conditions) : undefined;
+if (refusal !== undefined) {
+  console.error(refusal);
+  process.exit(1);
+}
+
 const turns: Record<(typeof systemNames)[number], Figures[]> = { kubun: [], upstream: [] };
 for (let round = 1; round <= sizes.starts; round++) {
   for (const system of systemNames) {
@@ -26,30 +36,17 @@ for (let round = 1; round <= sizes.starts; round++) {
   }
 }
 
-const commit = (await mustRun(["git", "describe", "--always", "--dirty", "--exclude=*"])).trim();
 const comparison: Comparison = {
   sizes,
   turns,
-  conditions: [
-    `kubun ${commit}; ${upstreamVersions}; kubeadm's flags`,
-    `${cpus().length} cores of ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GiB, Linux ${release().split("-")[0]}; ` +
-      `load before the run ${load.toFixed(1)}; ${new Date().toISOString().slice(0, 10)}`,
-  ],
+  conditions: [`kubun ${conditions.commit}; ${upstreamVersions}; kubeadm's flags`, describeMachine(conditions)],
 };
 const table = formatTable(comparison);
 const chart = drawChart(comparison);
 console.log(`\n${table}`);
 mkdirSync("dist", { recursive: true });
 writeFileSync("dist/beside-upstream.svg", chart);
-if (process.argv.includes("--publish")) await publish();
-
-async function publish(): Promise<void> {
+if (isRecording) {
   writeFileSync("docs/beside-upstream.svg", chart);
-  const sections = {
-    "README.md": "![kubun beside upstream Kubernetes](docs/beside-upstream.svg)",
-    "bench/RESULTS.md": table,
-  };
-  for (const [path, text] of Object.entries(sections))
-    writeFileSync(path, replaceSection(readFileSync(path, "utf8"), text));
-  await mustRun([process.execPath, "fmt", "--no-script", ...Object.keys(sections)]);
+  await writeSection(resultsPath, "bench/upstream.ts", table);
 }

@@ -1,26 +1,58 @@
 /**
  * Runs the benchmarks one after another: `npm run bench`, or `npm run bench -- node store -o json` for some of them.
+ * With `--record`, each replaces its section of bench/RESULTS.md.
  */
-import { readdirSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { parseFigures } from "./bench/figures.ts";
+import { type Benchmark, benchmarks, commandOf } from "./bench/list.ts";
+import { formatRecording, formatResults, resultsPath, writerOf } from "./bench/results.ts";
+import { refusalOf } from "./recording/conditions.ts";
+import { readConditions, writeDocument } from "./recording/io.ts";
+import { replaceSection } from "./recording/sections.ts";
 
-const all = readdirSync("bench")
-  .filter((file) => file.endsWith(".ts") && !file.endsWith(".test.ts"))
-  .map((file) => file.slice(0, -3));
-const words = process.argv.slice(2);
+const words = process.argv.slice(2).filter((word) => word !== "--record");
+const isRecording = process.argv.includes("--record");
 const firstFlag = words.findIndex((word) => word.startsWith("-"));
 const names = firstFlag < 0 ? words : words.slice(0, firstFlag);
 const flags = words.slice(names.length);
-const unknown = names.filter((name) => !all.includes(name));
-if (unknown.length > 0) {
-  console.error(`there is no benchmark ${unknown.join(", ")}; use ${all.join(", ")}`);
+const chosen = names.length > 0 ? names.map(benchmarkNamed) : benchmarks;
+
+if (!(await succeeds(["bun", "scripts/build.ts"]))) process.exit(1);
+for (const benchmark of chosen) {
+  console.log(`\n── ${benchmark.name}`);
+  const isDone = isRecording ? await record(benchmark) : await succeeds([...commandOf(benchmark), ...flags]);
+  if (!isDone) process.exitCode = 1;
+}
+
+function benchmarkNamed(word: string): Benchmark {
+  const benchmark = benchmarks.find(({ name }) => name === word);
+  if (benchmark) return benchmark;
+  console.error(`there is no benchmark ${word}; use ${benchmarks.map(({ name }) => name).join(", ")}`);
   process.exit(1);
 }
-const build = Bun.spawn(["bun", "scripts/build.ts"], { stdio: ["ignore", "inherit", "inherit"] });
-if ((await build.exited) !== 0) process.exit(1);
-let failed = 0;
-for (const name of names.length > 0 ? names : all) {
-  console.log(`\n── ${name}`);
-  const child = Bun.spawn(["bun", `bench/${name}.ts`, ...flags], { stdio: ["ignore", "inherit", "inherit"] });
-  if ((await child.exited) !== 0) failed += 1;
+
+async function succeeds(command: readonly string[]): Promise<boolean> {
+  return (await Bun.spawn([...command], { stdio: ["ignore", "inherit", "inherit"] }).exited) === 0;
 }
-process.exit(failed === 0 ? 0 : 1);
+
+/** Resolves with false, and says why, if nothing is recorded. */
+async function record(benchmark: Benchmark): Promise<boolean> {
+  if (benchmark.recordsItself) return succeeds([...commandOf(benchmark), "--record", ...flags]);
+  const conditions = await readConditions();
+  const refusal = refusalOf(flags, conditions);
+  if (refusal !== undefined) {
+    console.error(refusal);
+    return false;
+  }
+  const child = Bun.spawn([...commandOf(benchmark), "-o", "json"], { stdio: ["ignore", "pipe", "inherit"] });
+  const output = await child.stdout.text();
+  if ((await child.exited) !== 0) {
+    console.error(`${output}Nothing is recorded, because the benchmark has failed.`);
+    return false;
+  }
+  const recording = formatRecording(benchmark, parseFigures(output), conditions);
+  console.log(recording);
+  const page = formatResults(benchmarks, readFileSync(resultsPath, "utf8"));
+  await writeDocument(resultsPath, replaceSection(page, writerOf(benchmark), recording));
+  return true;
+}

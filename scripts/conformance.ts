@@ -7,10 +7,12 @@ import type { IpFamily } from "#lib/base/index.ts";
 import { type Cluster, startCluster } from "./conformance/cluster.ts";
 import { ensureLayers } from "./conformance/layers.ts";
 import { commonPrograms, ensurePrograms, programPath, suiteCache, suiteVersion } from "./conformance/programs.ts";
+import { formatRecording, recordingPath, writerOf } from "./conformance/recording.ts";
 import { summarize } from "./conformance/report.ts";
 import type { SelectionOptions } from "./conformance/selections.ts";
 import * as suites from "./conformance/suites/list.ts";
 import { logPath, type Outcome } from "./conformance/suites/suite.ts";
+import { readConditions, writeSection } from "./recording/io.ts";
 
 interface Options extends SelectionOptions {
   readonly suite: keyof typeof suites;
@@ -18,6 +20,7 @@ interface Options extends SelectionOptions {
   readonly procs: number;
   readonly ipFamilies: string;
   readonly results: string;
+  readonly record?: boolean;
   readonly keep?: boolean;
   readonly specs: boolean;
   /** The script calls itself for these steps. */
@@ -73,12 +76,14 @@ const program = new Command("npm run conformance --")
   )
   .option("--procs <number>", "specs at a time", count, 8)
   .option("--results <dir>", "for e2e.log, junit_01.xml and the logs of the agents", "dist/conformance")
+  .addOption(new Option("--record", `write the results of a whole suite, or of --beyond, into ${recordingPath}`).conflicts(["quick", "focus", "skip", "labels", "failed", "ipFamilies", "specs"]))
   .option("--keep", "keep the cluster running afterwards, until Ctrl-C")
   .option("--no-specs", "run no specs; for --keep")
   .addOption(new Option("--step <name>").hideHelp())
   .parse();
 const options = program.opts<Options>();
 const suite = suites[options.suite];
+if (options.record && program.args.length > 0) program.error("--record takes no flags for the agents: a recording has their defaults.");
 
 if (options.step === "prepare") {
   await ensurePrograms([...commonPrograms, ...suite.programs]);
@@ -118,14 +123,33 @@ async function runInNamespaces(): Promise<number> {
   mkdirSync(results, { recursive: true });
   for (const file of new Bun.Glob("{e2e.log,junit_01.xml,m[0-9]*.log}").scanSync(results)) rmSync(join(results, file));
 
+  const record = options.record ? await beginRecording() : undefined;
   console.log(`starting ${options.nodes} nodes; the logs are in ${results}`);
   const families = options.ipFamilies.split(",") as IpFamily[];
   await using cluster = await startCluster({ nodes: options.nodes, families, agentFlags: program.args, results });
   console.log("the cluster is ready");
   const run = { ...options, kubeconfig: cluster.kubeconfig, results, signal: stop.signal };
-  const hasPassed = !options.specs || (!stop.signal.aborted && report(await runSuite(run), cluster, results));
+  const outcome = options.specs && !stop.signal.aborted ? await runSuite(run) : undefined;
+  const hasPassed = outcome ? report(outcome, cluster, results) : !options.specs;
+  if (record && outcome) {
+    const hasFailedSpec = outcome.specs.some((spec) => !spec.hasPassed);
+    const isComplete = !stop.signal.aborted && (hasPassed || hasFailedSpec);
+    if (isComplete) await record(outcome);
+    else console.log("Nothing is recorded, because the run was interrupted or has failed outside of its specs.");
+  }
   if (options.keep) await stopped;
   return hasPassed ? 0 : 1;
+}
+
+/** Notes the commit and the time. Resolves with the function that writes the outcome. */
+async function beginRecording(): Promise<(outcome: Outcome) => Promise<void>> {
+  const conditions = await readConditions();
+  const beganMs = performance.now();
+  return ({ specs }) => {
+    const minutes = Math.round((performance.now() - beganMs) / 60_000);
+    const recording = formatRecording(specs, { ...conditions, nodes: options.nodes, minutes });
+    return writeSection(recordingPath, writerOf(options), recording);
+  };
 }
 
 /** Prints the summary. Returns true if specs ran, all have passed, and all agents still run. */

@@ -1,5 +1,6 @@
 /** The figures of both systems side by side. Pure. */
 import { quantile } from "#lab/bench/figures.ts";
+import { markdownTable } from "#scripts/recording/sections.ts";
 import { type Figures, type Row, type RowName, rowsOf, type Sizes } from "./rows.ts";
 
 export const systemNames = ["kubun", "upstream"] as const;
@@ -39,29 +40,18 @@ export function formatNumber(value: number): string {
   return (value < 10 ? Number(value.toPrecision(2)) : Math.round(value)).toLocaleString("en");
 }
 
+const leadGoal = 5;
+
 /** Markdown. */
 export function formatTable(comparison: Comparison): string {
-  const rows = resultsOf(comparison).map(({ title, values, lead }) => [
-    title,
-    values.kubun,
-    values.upstream,
-    `${formatNumber(lead)} ×`,
-  ]);
-  const head = ["", ...systemNames, "kubun's lead"];
-  const widths = head.map((name, column) => Math.max(name.length, ...rows.map((cells) => cells[column]!.length)));
-  const line = (cells: readonly string[]) =>
-    `| ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join(" | ")} |`;
-  const rule = widths.map((width, column) => (column === 0 ? "" : ":").padStart(width, "-"));
-  return [...[head, rule, ...rows].map(line), "", ...comparison.conditions.map((text) => `${text}.`)].join("\n");
-}
-
-const begin = "<!-- written by bench/upstream.ts -->";
-const end = "<!-- end -->";
-
-/** Replaces what is between the two marks of a Markdown document. */
-export function replaceSection(document: string, text: string): string {
-  const from = document.indexOf(begin);
-  const to = document.indexOf(end, from);
-  if (from < 0 || to < 0) throw new Error(`the document lacks the lines ${begin} and ${end}`);
-  return `${document.slice(0, from)}${begin}\n\n${text}\n\n${document.slice(to)}`;
+  const results = resultsOf(comparison);
+  const rows = results.map(({ title, values, lead }) => [title, values.kubun, values.upstream, `${formatNumber(lead)} ×`]);
+  const reached = results.filter(({ lead }) => lead >= leadGoal).length;
+  const behind = results.filter(({ lead }) => lead < 1).length;
+  const verdict = reached === results.length ? "met" : "**missed**";
+  return [
+    markdownTable([["", ...systemNames, "kubun's lead"], ...rows]),
+    `The goal is ${verdict}: ${reached} of ${results.length} rows have a lead of ${leadGoal} ×, and kubun is behind in ${behind}.`,
+    comparison.conditions.map((text) => `${text}.`).join("\n"),
+  ].join("\n\n");
 }

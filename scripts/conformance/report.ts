@@ -41,14 +41,25 @@ export function summarize(specs: readonly SpecResult[]): string {
   const failures = specs
     .filter(({ hasPassed }) => !hasPassed)
     .map(({ name, message }) => `FAILED ${name}\n  ${message.replace(/\s+/g, " ").slice(0, messageLengthMax)}\n`);
-  const areas = Map.groupBy(specs, ({ area }) => area);
-  const rows = [...areas].toSorted(([a], [b]) => a.localeCompare(b)).map(([area, own]) => row(area, own));
-  return [...failures, line("AREA", "PASSED", "FAILED"), ...rows, row("all", specs)].join("\n");
+  const rows = countByArea(specs).map(({ area, passed, failed }) => line(area, String(passed), String(failed)));
+  return [...failures, line("AREA", "PASSED", "FAILED"), ...rows].join("\n");
 }
 
-function row(area: string, specs: readonly SpecResult[]): string {
+export interface AreaCount {
+  readonly area: string;
+  readonly passed: number;
+  readonly failed: number;
+}
+
+/** The areas in alphabetical order, and then their sum as the area `all`. */
+export function countByArea(specs: readonly SpecResult[]): readonly AreaCount[] {
+  const areas = [...Map.groupBy(specs, ({ area }) => area)].toSorted(([a], [b]) => a.localeCompare(b));
+  return [...areas.map(([area, own]) => count(area, own)), count("all", specs)];
+}
+
+function count(area: string, specs: readonly SpecResult[]): AreaCount {
   const passed = specs.filter(({ hasPassed }) => hasPassed).length;
-  return line(area, String(passed), String(specs.length - passed));
+  return { area, passed, failed: specs.length - passed };
 }
 
 const line = (area: string, passed: string, failed: string): string =>

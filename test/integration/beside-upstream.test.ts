@@ -1,8 +1,9 @@
 /** What `bench/upstream.ts` makes of its figures. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { readSection } from "#scripts/recording/sections.ts";
 import { drawChart } from "../../bench/upstream/chart.ts";
-import { type Comparison, formatTable, replaceSection } from "../../bench/upstream/report.ts";
+import { type Comparison, formatTable } from "../../bench/upstream/report.ts";
 import { type Figures, fullSizes, rowsOf } from "../../bench/upstream/rows.ts";
 
 const even: Figures = Object.fromEntries(Object.keys(rowsOf(fullSizes)).map((name) => [name, 1]));
@@ -20,6 +21,7 @@ test("the table has medians, and a lead that is above 1 where kubun is better", 
   expect(table).toContain("| start → API ready | 0.5 s | 4 s | 8 × |");
   expect(table).toContain("| events to 100 watchers | 90,000/s | 30,000/s | 3 × |");
   expect(table).toContain("| list of 10,000 pods, protobuf | 250 ms | 200 ms | 0.8 × |");
+  expect(table).toContain("The goal is **missed**: 1 of 33 rows have a lead of 5 ×, and kubun is behind in 1.");
 });
 
 test("the chart shows the row in which kubun is behind, and the conditions", () => {
@@ -28,7 +30,7 @@ test("the chart shows the row in which kubun is behind, and the conditions", () 
   expect(chart).toContain("R&amp;D's machine");
 });
 
-test.each(["README.md", "bench/RESULTS.md"])("%s has a place for the results", (path) => {
-  const document = readFileSync(path, "utf8");
-  expect(replaceSection(replaceSection(document, "first"), "second")).toBe(replaceSection(document, "second"));
+test("README.md shows the chart, and bench/RESULTS.md has a place for the table", () => {
+  expect(readFileSync("README.md", "utf8")).toContain("docs/beside-upstream.svg");
+  expect(readSection(readFileSync("bench/RESULTS.md", "utf8"), "bench/upstream.ts")).toContain("kubun's lead");
 });

@@ -1,0 +1,30 @@
+/** What `--record` writes into docs/conformance.md. Pure. */
+import type { Conditions } from "../recording/conditions.ts";
+import { markdownTable } from "../recording/sections.ts";
+import { countByArea, type SpecResult } from "./report.ts";
+
+export const recordingPath = "docs/conformance.md";
+
+export interface RecordedRun extends Pick<Conditions, "commit" | "cores" | "date"> {
+  readonly nodes: number;
+  readonly minutes: number;
+}
+
+/** The name in the marks of a run's section. */
+export function writerOf({ suite, beyond }: { readonly suite: string; readonly beyond?: boolean }): string {
+  return `scripts/conformance.ts: ${beyond ? "beyond" : suite}`;
+}
+
+/** A table by area, the specs that failed, and a line about the run. */
+export function formatRecording(specs: readonly SpecResult[], run: RecordedRun): string {
+  const rows = countByArea(specs).map(({ area, passed, failed }) => {
+    const cells = [area, String(passed), String(passed + failed)];
+    return area === "all" ? cells.map((cell) => `**${cell}**`) : cells;
+  });
+  const failures = specs.filter(({ hasPassed }) => !hasPassed).map(({ name }) => `- Failed: \`\` ${name} \`\``);
+  return [
+    markdownTable([["area", "passed", "of"], ...rows]),
+    ...(failures.length > 0 ? [failures.join("\n")] : []),
+    `kubun ${run.commit}; ${run.nodes} nodes; ${run.minutes} minutes on ${run.cores} cores; ${run.date}.`,
+  ].join("\n\n");
+}

@@ -1,0 +1,28 @@
+/** What a recording says about its run, and which runs may be recorded. Pure. */
+
+export interface Conditions {
+  /** Ends with `-dirty` if the sources differ from the commit. */
+  readonly commit: string;
+  readonly cores: number;
+  readonly processor: string;
+  readonly memoryGiB: number;
+  readonly kernel: string;
+  /** How many cores were busy just before the run. */
+  readonly load: number;
+  /** `2026-01-31` */
+  readonly date: string;
+}
+
+export function describeMachine({ cores, processor, memoryGiB, kernel, load, date }: Conditions): string {
+  return `${cores} cores of ${processor}, ${memoryGiB} GiB, Linux ${kernel}; load before the run ${load.toFixed(1)}; ${date}`;
+}
+
+const busyShareMax = 0.25;
+
+/** Why times must not be recorded, or undefined. `flags` are those of the run besides `--record`. */
+export function refusalOf(flags: readonly string[], { cores, load }: Pick<Conditions, "cores" | "load">): string | undefined {
+  if (flags.length > 0) return `Nothing is recorded with ${flags.join(" ")}: a recording has the benchmark's own sizes.`;
+  const loadMax = cores * busyShareMax;
+  if (load <= loadMax) return undefined;
+  return `Nothing is recorded on a busy machine: other programs use ${load.toFixed(1)} of ${cores} cores, and the limit is ${loadMax}.`;
+}

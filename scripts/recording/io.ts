@@ -1,0 +1,48 @@
+/** Reads the conditions of a run from the machine, and writes documents. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { cpus, release, totalmem } from "node:os";
+import { mustRun } from "../run.ts";
+import type { Conditions } from "./conditions.ts";
+import { replaceSection } from "./sections.ts";
+
+const loadWindowMs = 3_000;
+
+/** Call it before the run. It watches the processors for three seconds. */
+export async function readConditions(): Promise<Conditions> {
+  return {
+    commit: await readCommit(),
+    cores: cpus().length,
+    processor: cpus()[0]!.model.trim(),
+    memoryGiB: Math.round(totalmem() / 2 ** 30),
+    kernel: release().split("-")[0]!,
+    load: await measureLoad(),
+    date: new Date().toISOString().slice(0, 10),
+  };
+}
+
+/** Changed documents do not count, because each recording changes one. */
+async function readCommit(): Promise<string> {
+  const commit = await mustRun(["git", "rev-parse", "--short", "HEAD"]);
+  const changes = await mustRun(["git", "status", "--porcelain", "--", ".", ":!*.md", ":!docs"]);
+  return commit.trim() + (changes === "" ? "" : "-dirty");
+}
+
+/** The kernel's load average would still show the build or the benchmark that has just ended. */
+async function measureLoad(): Promise<number> {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  const idleBeforeMs = idleMs();
+  const beganMs = performance.now();
+  await Bun.sleep(loadWindowMs);
+  return Math.max(0, cpus().length - (idleMs() - idleBeforeMs) / (performance.now() - beganMs));
+}
+
+/** Replaces a section of the Markdown file at `path`. */
+export async function writeSection(path: string, writer: string, text: string): Promise<void> {
+  await writeDocument(path, replaceSection(readFileSync(path, "utf8"), writer, text));
+}
+
+export async function writeDocument(path: string, markdown: string): Promise<void> {
+  writeFileSync(path, markdown);
+  await mustRun([process.execPath, "fmt", "--no-script", path]);
+  console.log(`recorded in ${path}`);
+}

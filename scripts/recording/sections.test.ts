@@ -1,0 +1,20 @@
+import { expect, test } from "bun:test";
+import { formatSection, markdownTable, readSection, replaceSection, withoutSections } from "./sections.ts";
+
+const page = (first: string) => `a\n${formatSection("run", first)}\nb\n${formatSection("run --all", "two")}\nc`;
+
+test("a writer replaces only its own section, and its text is taken literally", () => {
+  expect(replaceSection(page("one"), "run", "costs $& more")).toBe(page("costs $& more"));
+  expect(readSection(page("one"), "run --all")).toBe("two");
+  expect(withoutSections(page("one"))).toBe("a\n\nb\n\nc");
+});
+
+test("a document without the marks of a writer is refused", () => {
+  expect(readSection(page("one"), "other")).toBeUndefined();
+  expect(() => replaceSection(page("one"), "other", "")).toThrow("<!-- written by other -->");
+});
+
+test("a table has aligned columns, and a cell cannot end its row", () => {
+  const table = markdownTable([["name", "n"], ["a|b\nc", "1"]]);
+  expect(table.split("\n")).toEqual(["| name   |   n |", "| ------ | --: |", "| a\\|b c |   1 |"]);
+});

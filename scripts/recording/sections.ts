@@ -1,0 +1,34 @@
+/** The parts of Markdown documents that commands write. Each lies between `<!-- written by WRITER -->` and `<!-- end -->`. Pure. */
+
+const beginOf = (writer: string): string => `<!-- written by ${writer} -->`;
+const end = "<!-- end -->";
+
+/** The text with its two marks. */
+export const formatSection = (writer: string, text: string): string => `${beginOf(writer)}\n\n${text}\n\n${end}`;
+
+/** The text between the marks, or undefined if the document lacks them. */
+export function readSection(document: string, writer: string): string | undefined {
+  return patternOf(writer).exec(document)?.[1]?.trim();
+}
+
+/** Throws if the document lacks the marks. */
+export function replaceSection(document: string, writer: string, text: string): string {
+  const pattern = patternOf(writer);
+  if (!pattern.test(document)) throw new Error(`the document lacks the lines ${beginOf(writer)} and ${end}`);
+  return document.replace(pattern, () => formatSection(writer, text));
+}
+
+/** What people have written. */
+export const withoutSections = (document: string): string => document.replace(new RegExp(`${beginOf(".*")}[^]*?${end}`, "g"), "");
+
+const patternOf = (writer: string): RegExp => new RegExp(`${RegExp.escape(beginOf(writer))}([^]*?)${end}`);
+
+/** A table whose first row is its head. All columns but the first are aligned to the right. */
+export function markdownTable(table: readonly (readonly string[])[]): string {
+  const [head = [], ...rows] = table.map((cells) => cells.map((cell) => cell.replaceAll("|", "\\|").replaceAll("\n", " ")));
+  const widths = head.map((name, column) => Math.max(3, name.length, ...rows.map((cells) => cells[column]!.length)));
+  const line = (cells: readonly string[]) =>
+    `| ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join(" | ")} |`;
+  const rule = widths.map((width, column) => (column === 0 ? "" : ":").padStart(width, "-"));
+  return [head, rule, ...rows].map(line).join("\n");
+}
