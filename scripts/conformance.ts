@@ -76,14 +76,25 @@ const program = new Command("npm run conformance --")
   )
   .option("--procs <number>", "specs at a time", count, 8)
   .option("--results <dir>", "for e2e.log, junit_01.xml and the logs of the agents", "dist/conformance")
-  .addOption(new Option("--record", `write the results of a whole suite, or of --beyond, into ${recordingPath}`).conflicts(["quick", "focus", "skip", "labels", "failed", "ipFamilies", "specs"]))
+  .addOption(
+    new Option("--record", `write the results of a whole suite, or of --beyond, into ${recordingPath}`).conflicts([
+      "quick",
+      "focus",
+      "skip",
+      "labels",
+      "failed",
+      "ipFamilies",
+      "specs",
+    ]),
+  )
   .option("--keep", "keep the cluster running afterwards, until Ctrl-C")
   .option("--no-specs", "run no specs; for --keep")
   .addOption(new Option("--step <name>").hideHelp())
   .parse();
 const options = program.opts<Options>();
 const suite = suites[options.suite];
-if (options.record && program.args.length > 0) program.error("--record takes no flags for the agents: a recording has their defaults.");
+if (options.record && program.args.length > 0)
+  program.error("--record takes no flags for the agents: a recording has their defaults.");
 
 if (options.step === "prepare") {
   await ensurePrograms([...commonPrograms, ...suite.programs]);

@@ -45,7 +45,12 @@ const leadGoal = 5;
 /** Markdown. */
 export function formatTable(comparison: Comparison): string {
   const results = resultsOf(comparison);
-  const rows = results.map(({ title, values, lead }) => [title, values.kubun, values.upstream, `${formatNumber(lead)} ×`]);
+  const rows = results.map(({ title, values, lead }) => [
+    title,
+    values.kubun,
+    values.upstream,
+    `${formatNumber(lead)} ×`,
+  ]);
   const reached = results.filter(({ lead }) => lead >= leadGoal).length;
   const behind = results.filter(({ lead }) => lead < 1).length;
   const verdict = reached === results.length ? "met" : "**missed**";

@@ -2,7 +2,10 @@ import { expect, test } from "bun:test";
 import { formatFigures, formatGoals, parseFigures } from "./figures.ts";
 
 const rowsOf = (markdown: string) =>
-  markdown.replace(/ +/g, " ").split("\n").filter((line) => !line.startsWith("| --"));
+  markdown
+    .replace(/ +/g, " ")
+    .split("\n")
+    .filter((line) => !line.startsWith("| --"));
 
 const figures = {
   idleMegabytes: 1234.56,

@@ -13,7 +13,8 @@ export type Goal = {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const isFields = (value: unknown): value is Fields => typeof value === "object" && value !== null && !Array.isArray(value);
+const isFields = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 const isRows = (value: unknown): value is readonly Fields[] => Array.isArray(value) && value.some(isFields);
 
 /** The JSON document at the end of a program's output. Throws if there is none. */
@@ -34,10 +35,13 @@ export function formatFigures(figures: unknown, omitted: readonly string[] = [])
   const fields = isFields(figures) ? figures : { rows: figures };
   const names = namesOf([fields]);
 
-  const lists = names.map((name) => fields[name]).filter(isRows).map((rows) => {
-    const columns = namesOf(rows);
-    return [columns, ...rows.map((row) => columns.map((column) => formatValue(row[column])))];
-  });
+  const lists = names
+    .map((name) => fields[name])
+    .filter(isRows)
+    .map((rows) => {
+      const columns = namesOf(rows);
+      return [columns, ...rows.map((row) => columns.map((column) => formatValue(row[column])))];
+    });
   const groupNames = names.filter((name) => isFields(fields[name]));
   const groups = groupNames.map((name) => fields[name] as Fields);
   const sideBySide = namesOf(groups).map((name) => [name, ...groups.map((group) => formatValue(group[name]))]);
@@ -68,7 +72,10 @@ function numberAt(figures: unknown, path: Path): number {
   let value = figures;
   for (const step of path) {
     if (typeof step === "string") value = isFields(value) ? value[step] : undefined;
-    else value = isRows(value) ? value.find((row) => Object.keys(step).every((name) => row[name] === step[name])) : undefined;
+    else
+      value = isRows(value)
+        ? value.find((row) => Object.keys(step).every((name) => row[name] === step[name]))
+        : undefined;
   }
   return typeof value === "number" ? value : Number.NaN;
 }
@@ -76,7 +83,10 @@ function numberAt(figures: unknown, path: Path): number {
 /** A number keeps three significant digits, but all digits before its point. */
 function formatValue(value: unknown): string {
   if (typeof value === "number") {
-    return value.toLocaleString("en", Math.abs(value) < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 });
+    return value.toLocaleString(
+      "en",
+      Math.abs(value) < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 },
+    );
   }
   if (Array.isArray(value)) return value.map(formatValue).join("; ");
   if (value === undefined || value === null) return "";

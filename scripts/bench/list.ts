@@ -36,13 +36,15 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "upstream",
     title: "Beside upstream Kubernetes",
-    about: "The goal is a lead of 5 × in every row. [Decision 0065](../docs/decisions/0065-beside-upstream.md) tells how both systems are set up. The rows of single requests are the first 200 requests of a new process, whose code is not compiled yet.",
+    about:
+      "The goal is a lead of 5 × in every row. [Decision 0065](../docs/decisions/0065-beside-upstream.md) tells how both systems are set up. The rows of single requests are the first 200 requests of a new process, whose code is not compiled yet.",
     recordsItself: true,
   },
   {
     name: "node",
     title: "The node",
-    about: "The compiled binary with real containers. The pods run `agent hello`, so their times include the start of Bun.",
+    about:
+      "The compiled binary with real containers. The pods run `agent hello`, so their times include the start of Bun.",
     goals: [
       { title: "exec → `/readyz`, ms", figure: ["execToReadyzP50Ms"], atMost: 500 },
       { title: "exec → `/readyz` with `--api-only`, ms", figure: ["execToReadyzApiOnlyP50Ms"], atMost: 300 },
@@ -58,17 +60,20 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "leaks",
     title: "What pods leave behind",
-    about: "Pods pass through a node whose processes are killed again and again. The benchmark fails if anything is left.",
+    about:
+      "Pods pass through a node whose processes are killed again and again. The benchmark fails if anything is left.",
   },
   {
     name: "outages",
     title: "Failing registries and a full disk",
-    about: "Twelve registries fail in twelve ways, and the disk is full in every second round. All pods must start without help.",
+    about:
+      "Twelve registries fail in twelve ways, and the disk is full in every second round. All pods must start without help.",
   },
   {
     name: "store",
     title: "The store beside etcd",
-    about: "Both stores have three members on one disk, sync every write, and get the same gRPC client. A ratio above 1 means that kubun is better. `alone` is a single member, and `inProcess` has the clients in the leader's process.",
+    about:
+      "Both stores have three members on one disk, sync every write, and get the same gRPC client. A ratio above 1 means that kubun is better. `alone` is a single member, and `inProcess` has the clients in the leader's process.",
     omitted: ["machine"],
     goals: [
       { title: "puts of 1 client, × etcd", figure: ["ratio", "put1ClientsPerSecond"], atLeast: 1.5 },
@@ -85,24 +90,51 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "leader killed → next write, p99, ms", figure: ["kubun", "killedLeaderP99Ms"], atMost: 800 },
     ],
   },
-  { name: "history", title: "The history", about: "Writes of pods through the API server to a durable store, with and without a history." },
+  {
+    name: "history",
+    title: "The history",
+    about: "Writes of pods through the API server to a durable store, with and without a history.",
+  },
   {
     name: "api",
     title: "The API server",
-    about: "The store is in memory. Lists run one at a time, and other requests 32 at a time. Processor time includes the client.",
+    about:
+      "The store is in memory. Lists run one at a time, and other requests 32 at a time. Processor time includes the client.",
     goals: ["http1", "http2"].flatMap((way) => [
       { title: `GET over ${way}, p99, ms`, figure: ["requests", { way, operation: "get" }, "p99Ms"], atMost: 5 },
-      { title: `list of 10,000 pods over ${way}, p99, ms`, figure: ["requests", { way, operation: "list10000" }, "p99Ms"], atMost: 300 },
+      {
+        title: `list of 10,000 pods over ${way}, p99, ms`,
+        figure: ["requests", { way, operation: "list10000" }, "p99Ms"],
+        atMost: 300,
+      },
     ]),
   },
-  { name: "apply", title: "Managed fields", about: "The processor time and the bytes that `managedFields` cost for a small pod." },
-  { name: "custom-resources", title: "Custom resources", about: "The compiled binary with as many large definitions as Crossplane's providers have." },
+  {
+    name: "apply",
+    title: "Managed fields",
+    about: "The processor time and the bytes that `managedFields` cost for a small pod.",
+  },
+  {
+    name: "custom-resources",
+    title: "Custom resources",
+    about: "The compiled binary with as many large definitions as Crossplane's providers have.",
+  },
   {
     name: "agent-scheduler",
     title: "Pods that get a node",
-    about: "The workloads of Kubernetes' `scheduler_perf`, through the API and a durable store. The floor is the lowest rate that [upstream's tests accept](../docs/benchmarks.md#comparison-with-kubernetes) on their own machines.",
+    about:
+      "The workloads of Kubernetes' `scheduler_perf`, through the API and a durable store. The floor is the lowest rate that [upstream's tests accept](../docs/benchmarks.md#comparison-with-kubernetes) on their own machines.",
     agentBench: ["scheduler", "--workload", "all"],
-    omitted: ["members", "batches", "initPods", "podsPerSecondP10", "podsPerSecondP50", "podsPerSecondP90", "boundEachSecond", "violations"],
+    omitted: [
+      "members",
+      "batches",
+      "initPods",
+      "podsPerSecondP10",
+      "podsPerSecondP50",
+      "podsPerSecondP90",
+      "boundEachSecond",
+      "violations",
+    ],
     goals: [
       { title: "SchedulingBasic, pods/s", figure: [{ workload: "SchedulingBasic" }, "podsPerSecond"], atLeast: 5_000 },
       overUpstreamFloor("TopologySpreading", 10),
@@ -113,11 +145,16 @@ export const benchmarks: readonly Benchmark[] = [
       overUpstreamFloor("Unschedulable", 4),
     ],
   },
-  { name: "scheduler", title: "The scheduler's engine alone", about: "Decisions per second of processor time, without API server and store." },
+  {
+    name: "scheduler",
+    title: "The scheduler's engine alone",
+    about: "Decisions per second of processor time, without API server and store.",
+  },
   {
     name: "agent-million",
     title: "A million pods",
-    about: "From the creation of 1,000 Deployments until [all their pods run](../docs/benchmarks.md#the-million-pods) on simulated nodes.",
+    about:
+      "From the creation of 1,000 Deployments until [all their pods run](../docs/benchmarks.md#the-million-pods) on simulated nodes.",
     agentBench: ["million"],
     omitted: ["samples", "violations"],
     goals: [
@@ -128,7 +165,8 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "agent-reconcile",
     title: "Controllers",
-    about: "The time from a change until the controllers have done their work. Processor time includes API server and store.",
+    about:
+      "The time from a change until the controllers have done their work. Processor time includes API server and store.",
     agentBench: ["reconcile"],
   },
   {
@@ -137,16 +175,39 @@ export const benchmarks: readonly Benchmark[] = [
     about: "A what-if for 5,000 full nodes and 1,000 pending pods, and simulated days with failing providers.",
     goals: [{ title: "what-if, ms of processor time", figure: ["whatIfCpuMs"], atMost: 1_000 }],
   },
-  { name: "autoscaling", title: "Scaling from zero", about: "`examples/autoscaled.yaml` has no pods and no nodes, and then gets 1,000 requests a second." },
+  {
+    name: "autoscaling",
+    title: "Scaling from zero",
+    about: "`examples/autoscaled.yaml` has no pods and no nodes, and then gets 1,000 requests a second.",
+  },
   {
     name: "proxy",
     title: "The Service proxy",
-    about: "Rules of nf_tables for Services with five endpoints each. The time of a connection must not depend on their number.",
-    goals: [{ title: "one change among 10,000 Services, p50, ms", figure: ["sizes", { services: 10_000 }, "changeP50Ms"], atMost: 5 }],
+    about:
+      "Rules of nf_tables for Services with five endpoints each. The time of a connection must not depend on their number.",
+    goals: [
+      {
+        title: "one change among 10,000 Services, p50, ms",
+        figure: ["sizes", { services: 10_000 }, "changeP50Ms"],
+        atMost: 5,
+      },
+    ],
   },
-  { name: "network-policies", title: "NetworkPolicies", about: "1,000 policies for 10,000 pods: first planner and kernel alone, then the compiled binary." },
-  { name: "network-scale", title: "Many Services, policies and routes", about: "One server with 10,000 Services, 1,000 NetworkPolicies and 1,000 HTTPRoutes." },
-  { name: "traffic", title: "Requests while nodes fail", about: "Three servers, one of them behind a router, with requests on each path." },
+  {
+    name: "network-policies",
+    title: "NetworkPolicies",
+    about: "1,000 policies for 10,000 pods: first planner and kernel alone, then the compiled binary.",
+  },
+  {
+    name: "network-scale",
+    title: "Many Services, policies and routes",
+    about: "One server with 10,000 Services, 1,000 NetworkPolicies and 1,000 HTTPRoutes.",
+  },
+  {
+    name: "traffic",
+    title: "Requests while nodes fail",
+    about: "Three servers, one of them behind a router, with requests on each path.",
+  },
   {
     name: "dns",
     title: "Cluster DNS",
@@ -161,7 +222,8 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "ingress",
     title: "Ingress",
-    about: "1,000 routes and 32 connections. Each proxy has one process, and shares the machine with `wrk` and the application.",
+    about:
+      "1,000 routes and 32 connections. Each proxy has one process, and shares the machine with `wrk` and the application.",
     goals: ["kept", "new, with TLS"].map((connections) => ({
       title: `requests/s (connections: ${connections}), × nginx`,
       figure: [{ proxy: "kubun", connections }, "perSecond"],
@@ -169,6 +231,14 @@ export const benchmarks: readonly Benchmark[] = [
       atLeast: 0.9,
     })),
   },
-  { name: "ingress-attacks", title: "Attacks on the HTTP proxy", about: "One address attacks, while another client asks the same application every 50 ms." },
-  { name: "dashboard", title: "Dashboard", about: "10,000 pods, of which ten are replaced every second. Chromium has no GPU and no cache." },
+  {
+    name: "ingress-attacks",
+    title: "Attacks on the HTTP proxy",
+    about: "One address attacks, while another client asks the same application every 50 ms.",
+  },
+  {
+    name: "dashboard",
+    title: "Dashboard",
+    about: "10,000 pods, of which ten are replaced every second. Chromium has no GPU and no cache.",
+  },
 ];

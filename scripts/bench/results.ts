@@ -14,7 +14,8 @@ made on a quiet machine that also ran the client. Names of figures end with thei
 lists the known weaknesses.`;
 
 /** The name in the marks of a benchmark's section. */
-export const writerOf = ({ name, agentBench }: Benchmark): string => agentBench ? `agent bench ${agentBench[0]}` : `bench/${name}.ts`;
+export const writerOf = ({ name, agentBench }: Benchmark): string =>
+  agentBench ? `agent bench ${agentBench[0]}` : `bench/${name}.ts`;
 
 /** The whole page, with the recordings of the page `previous`. */
 export function formatResults(benchmarks: readonly Benchmark[], previous: string): string {

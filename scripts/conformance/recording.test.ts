@@ -9,7 +9,9 @@ test("a recording counts specs by area, names those that failed, and describes t
     { name: "Pods run", area: "sig-node", hasPassed: true, message: "" },
     { name: "Jobs end", area: "sig-apps", hasPassed: false, message: "timeout" },
   ];
-  expect(formatRecording(specs, { commit: "abc", nodes: 3, minutes: 29, cores: 2, date: "2026-01-31" }).split("\n")).toEqual([
+  expect(
+    formatRecording(specs, { commit: "abc", nodes: 3, minutes: 29, cores: 2, date: "2026-01-31" }).split("\n"),
+  ).toEqual([
     "| area     | passed |    of |",
     "| -------- | -----: | ----: |",
     "| sig-apps |      0 |     1 |",

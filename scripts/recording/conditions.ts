@@ -20,8 +20,12 @@ export function describeMachine({ cores, processor, memoryGiB, kernel, load, dat
 const busyShareMax = 0.25;
 
 /** Why times must not be recorded, or undefined. `flags` are those of the run besides `--record`. */
-export function refusalOf(flags: readonly string[], { cores, load }: Pick<Conditions, "cores" | "load">): string | undefined {
-  if (flags.length > 0) return `Nothing is recorded with ${flags.join(" ")}: a recording has the benchmark's own sizes.`;
+export function refusalOf(
+  flags: readonly string[],
+  { cores, load }: Pick<Conditions, "cores" | "load">,
+): string | undefined {
+  if (flags.length > 0)
+    return `Nothing is recorded with ${flags.join(" ")}: a recording has the benchmark's own sizes.`;
   const loadMax = cores * busyShareMax;
   if (load <= loadMax) return undefined;
   return `Nothing is recorded on a busy machine: other programs use ${load.toFixed(1)} of ${cores} cores, and the limit is ${loadMax}.`;

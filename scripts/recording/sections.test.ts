@@ -15,6 +15,9 @@ test("a document without the marks of a writer is refused", () => {
 });
 
 test("a table has aligned columns, and a cell cannot end its row", () => {
-  const table = markdownTable([["name", "n"], ["a|b\nc", "1"]]);
+  const table = markdownTable([
+    ["name", "n"],
+    ["a|b\nc", "1"],
+  ]);
   expect(table.split("\n")).toEqual(["| name   |   n |", "| ------ | --: |", "| a\\|b c |   1 |"]);
 });

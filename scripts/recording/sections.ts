@@ -19,13 +19,16 @@ export function replaceSection(document: string, writer: string, text: string): 
 }
 
 /** What people have written. */
-export const withoutSections = (document: string): string => document.replace(new RegExp(`${beginOf(".*")}[^]*?${end}`, "g"), "");
+export const withoutSections = (document: string): string =>
+  document.replace(new RegExp(`${beginOf(".*")}[^]*?${end}`, "g"), "");
 
 const patternOf = (writer: string): RegExp => new RegExp(`${RegExp.escape(beginOf(writer))}([^]*?)${end}`);
 
 /** A table whose first row is its head. All columns but the first are aligned to the right. */
 export function markdownTable(table: readonly (readonly string[])[]): string {
-  const [head = [], ...rows] = table.map((cells) => cells.map((cell) => cell.replaceAll("|", "\\|").replaceAll("\n", " ")));
+  const [head = [], ...rows] = table.map((cells) =>
+    cells.map((cell) => cell.replaceAll("|", "\\|").replaceAll("\n", " ")),
+  );
   const widths = head.map((name, column) => Math.max(3, name.length, ...rows.map((cells) => cells[column]!.length)));
   const line = (cells: readonly string[]) =>
     `| ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join(" | ")} |`;

@@ -42,15 +42,12 @@ describe("commands of agent", () => {
     const inBlocks = blocks
       .filter(hasCommands)
       .flatMap((block) => stepsOf(block).map(({ command }) => [block.place, command]));
-    // The roadmap names commands that are only planned.
-    const inText = pages
-      .filter(({ file }) => file !== "docs/roadmap.md")
-      .flatMap(({ file, markdown }) =>
-        [...replaceBlocks(markdown, () => "").matchAll(/`([^`]+)`/g)].map(([, code]) => [
-          file,
-          code!.replace(/\s+/g, " "),
-        ]),
-      );
+    const inText = pages.flatMap(({ file, markdown }) =>
+      [...replaceBlocks(markdown, () => "").matchAll(/`([^`]+)`/g)].map(([, code]) => [
+        file,
+        code!.replace(/\s+/g, " "),
+      ]),
+    );
     const wrong = [...inBlocks, ...inText].flatMap(([place, command]) =>
       mistakes(command!).map((each) => `${place}: ${each}`),
     );

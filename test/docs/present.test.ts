@@ -20,13 +20,19 @@ function findHistory(markdown: string): readonly string[] {
 }
 
 test("no page and no README of a folder tells of single runs or of earlier states", () => {
-  const files = ["ARCHITECTURE.md", "docs/*.md", "{src,test,bench,scripts}/**/*.md"].flatMap((glob) => [...new Bun.Glob(glob).scanSync()]);
+  const files = ["ARCHITECTURE.md", "docs/*.md", "{src,test,bench,scripts}/**/*.md"].flatMap((glob) => [
+    ...new Bun.Glob(glob).scanSync(),
+  ]);
   expect(files).toContain("src/lab/sim/README.md");
-  expect(files.flatMap((file) => findHistory(readFileSync(file, "utf8")).map((words) => `${file}: ${words}`))).toEqual([]);
+  expect(files.flatMap((file) => findHistory(readFileSync(file, "utf8")).map((words) => `${file}: ${words}`))).toEqual(
+    [],
+  );
 });
 
 test("history is found in prose, but not in code or in a recording", () => {
   const diary = "On 2026-01-31, 1cc64858 ran at a load of\n20. It is mended.";
   expect(findHistory(diary)).toEqual(["1cc64858", "2026-01-31", "load of 20", "mended"]);
-  expect(findHistory(`${formatSection("run", diary)}\n\n\`\`\`text\n${diary}\n\`\`\`\n\nA defaced page has 1048576 bytes.`)).toEqual([]);
+  expect(
+    findHistory(`${formatSection("run", diary)}\n\n\`\`\`text\n${diary}\n\`\`\`\n\nA defaced page has 1048576 bytes.`),
+  ).toEqual([]);
 });
