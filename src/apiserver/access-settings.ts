@@ -8,12 +8,12 @@ export interface AccessSettings {
     readonly bootstrapTokens: boolean;
     readonly jwt: {
       readonly issuers: readonly JwtIssuer[];
-      /** Of signatures: `RS256`. */
+      /** These signature algorithms are accepted, e.g. `RS256`. */
       readonly algorithms: readonly string[];
     };
     readonly webhook?: TokenWebhook;
   };
-  /** In the order in which they decide. */
+  /** The modes are in the order in which they decide. */
   readonly authorization: readonly AuthorizationMode[];
 }
 
@@ -23,7 +23,7 @@ export type AuthorizationMode =
 /** Answers TokenReviews. */
 export interface TokenWebhook {
   readonly server: ReviewServer;
-  /** Of `authentication.k8s.io`. */
+  /** The version of `authentication.k8s.io`. */
   readonly version: string;
   /** How long an answer is valid, whether or not the token is. */
   readonly cacheMs: number;
@@ -31,21 +31,21 @@ export interface TokenWebhook {
 
 /** Answers SubjectAccessReviews. */
 export interface AccessWebhook {
-  /** In log messages. */
+  /** Log messages use this name. */
   readonly name: string;
   readonly server: ReviewServer;
   readonly timeoutMs: number;
   /** How long an answer is valid; 0: for one request. */
   readonly authorizedMs: number;
   readonly unauthorizedMs: number;
-  /** Of `authorization.k8s.io`. */
+  /** The version of `authorization.k8s.io`. */
   readonly version: string;
   /** Whether a request is refused when the webhook does not answer; otherwise the next mode decides. */
   readonly deniesOnFailure: boolean;
   readonly matchConditions: readonly { readonly expression: string }[];
 }
 
-/** From the current context of a kubeconfig. */
+/** A server as the current context of a kubeconfig describes it. */
 export interface ReviewServer {
   readonly url: string;
   readonly trust: {

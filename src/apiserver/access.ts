@@ -22,7 +22,7 @@ export interface AccessOptions {
   readonly transport: Transport;
   readonly send: SendReview;
   readonly serviceAccounts: ServiceAccountTokens;
-  /** In kube-system. */
+  /** Finds a Secret in kube-system. */
   readonly findSecret: (name: string) => DeepReadonly<KubeObject> | undefined;
   readonly node: readonly AuthorizerMode[];
   readonly rbac: AuthorizerMode;

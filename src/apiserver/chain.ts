@@ -121,7 +121,7 @@ function quoted(text: string): string {
   return `"${text.replace(/[\u0000-\u001f\u007f-\uffff]/g, "?").replace(/["\\]/g, "\\$&")}"`;
 }
 
-/** For clients that accept gzip: compresses large responses, and watches that begin with all objects. */
+/** Compresses large responses, and watches that begin with all objects, for clients that accept gzip. */
 const compressLarge =
   (limits: Limits): Middleware =>
   async (context, next) => {

@@ -17,9 +17,9 @@ export interface RequestContext {
   readonly nowMs: number;
   /** The same on the monotonic clock, for durations. */
   readonly arrivalMs: number;
-  /** From the client certificate or the component in this process; undefined without either. */
+  /** The user comes from the client certificate or the component in this process. It is undefined without either. */
   readonly connectionUser: CertificateUser | undefined;
-  /** Of a caller that may write only while it leads. */
+  /** A caller that may write only while it leads has this key. */
   readonly leaderKey: LeaderKey | undefined;
   /** Set by the chain: first `info`, then `user`. Later middleware can rely on them. */
   info: RequestInfo;

@@ -26,7 +26,7 @@ export class EventLoop {
     this.pauseDelivery = this.pauses();
   }
 
-  /** For the work of one request. Returns a promise to wait for if enough requests have begun in this turn. */
+  /** Begins the work of one request. Returns a promise to wait for if enough requests have begun in this turn. */
   begin(): Promise<void> | undefined {
     const turn = this.#turn();
     if (turn.requests < requestsPerTurn) {
@@ -43,8 +43,8 @@ export class EventLoop {
   }
 
   /**
-   * For loops over many objects: call the result before each. It returns a promise to wait for when the loop has held
-   * the thread for some time.
+   * Returns a function that a loop over many objects calls before each. It returns a promise to wait for when the loop
+   * has held the thread for some time.
    */
   pauses(): Pause {
     // Loops that begin in the same turn share its time.

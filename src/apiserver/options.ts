@@ -50,7 +50,7 @@ export interface ApiServerOptions {
   readonly extension?: (server: Pick<ApiServer, "handle">) => (request: ExtensionRequest) => Promise<Response>;
   /** Static sites, which are served without credentials. */
   readonly sites?: Sites;
-  /** Default: `defaultAccess`. */
+  /** The default is `defaultAccess`. */
   readonly access?: AccessSettings;
   readonly version: VersionInfo;
   readonly kubelet: KubeletConnector;
@@ -61,7 +61,9 @@ export interface ApiServerOptions {
   readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
   /** How long pods without own tolerations stay on a node that is not ready or unreachable. Default 5. */
   readonly defaultTolerationSeconds?: number;
-  /** In which `externalIPs` of Services must be. Default: all addresses are allowed, as upstream. */
+  /**
+   * The `externalIPs` of Services must be in these ranges. By default all addresses are allowed, as they are upstream.
+   */
   readonly externalIpRanges?: readonly Cidr[];
   /** The client certificate towards extension servers. Without it they cannot trust the headers that name the user. */
   readonly frontProxy?: FrontProxy;
@@ -71,11 +73,14 @@ export interface ApiServerOptions {
   readonly checks?: readonly HealthCheck[];
   /** The parts that ComponentStatuses list besides the store. */
   readonly components?: readonly Pick<HealthCheck, "name" | "check">[];
-  /** True: the cluster gets only upstream's first objects, without kubun's StorageClass and custom resources. */
+  /**
+   * If `isPlain` is true, the cluster gets only upstream's first objects, without kubun's StorageClass and custom
+   * resources.
+   */
   readonly isPlain?: boolean;
   /** Further metrics of the process for `/metrics`, as Prometheus text. */
   readonly moreMetrics?: () => Promise<string>;
-  /** Absent: requests are not audited. */
+  /** If `audit` is absent, requests are not audited. */
   readonly audit?: AuditLog;
   /** Admission plugins to enable or disable, other than by default, and their configurations. */
   readonly admission?: AdmissionSettings;

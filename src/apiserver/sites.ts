@@ -2,7 +2,7 @@
 import type { ServeSite } from "#lib/sites/io.ts";
 import type { Handler, RequestContext } from "./context.ts";
 
-/** By the first segment of their paths. The first site is the home page. */
+/** The key is the first segment of a site's paths. The first site is the home page. */
 export type Sites = ReadonlyMap<string, ServeSite>;
 
 export function serveSites(sites: Sites): (context: RequestContext, next: Handler) => Promise<Response> {

@@ -81,7 +81,7 @@ export interface ApiServer {
   publishEndpoints(addresses: readonly string[], leaderKey?: LeaderKey): Promise<void>;
   /** Runs the controller of APIServices until the returned function is called. Only the leader may call it. */
   keepApiServices(leaderKey?: LeaderKey): () => void;
-  /** For all requests from now on. */
+  /** Changes the settings for all requests from now on. */
   configureAccess(settings: AccessSettings): void;
   /** Refuses new requests, waits for those in flight, then ends all watches. Idempotent. */
   close(): Promise<void>;

@@ -10,13 +10,13 @@ export interface Application {
   readonly image: string;
   /** Replaces the CMD of the image. */
   readonly args: readonly string[];
-  /** Absent: the program serves nothing. */
+  /** If `port` is absent, the program serves nothing. */
   readonly port: number | undefined;
-  /** Empty: only pods reach the port. */
+  /** If `hosts` is empty, only pods reach the port. */
   readonly hosts: readonly string[];
   readonly env: ReadonlyMap<string, string>;
   readonly volumes: readonly { readonly path: string; readonly size: string }[];
-  /** Absent: as many as there are, at first one. */
+  /** If `replicas` is absent, the number of replicas stays as it is. A new Deployment has one. */
   readonly replicas: number | undefined;
   readonly memory: string | undefined;
 }
@@ -25,8 +25,8 @@ export interface Application {
 export const managedBy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
 /**
- * In the order in which they are applied. `imageId`: the id of a loaded image. It is part of the pod template, so that
- * another image under the same name starts a roll-out.
+ * Returns the objects in the order in which they are applied. `imageId` is the id of a loaded image. It is part of the
+ * pod template, so that another image under the same name starts a roll-out.
  */
 export function manifestsOf(application: Application, imageId?: string): readonly KubeObject[] {
   const { port, hosts, volumes } = application;
@@ -79,7 +79,7 @@ function deploymentOf(application: Application, imageId: string | undefined): De
         spec: {
           // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
           enableServiceLinks: false,
-          // As `docker stop`. Many programs ignore SIGTERM when they are process 1.
+          // `docker stop` waits equally long. Many programs ignore SIGTERM when they are process 1.
           terminationGracePeriodSeconds: 10,
           containers: [containerOf(application)],
           ...(volumes.length > 0 ? { volumes } : {}),

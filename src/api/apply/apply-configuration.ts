@@ -72,7 +72,7 @@ export function checkConfiguration(configuration: JsonObject, kind: KindName, ty
   if (metadata?.managedFields) throw badRequest("metadata.managedFields must be nil");
 }
 
-/** As Go prints it: `apps/v1, Kind=Deployment`, `/v1, Kind=Pod`. */
+/** Prints the kind as Go prints it: `apps/v1, Kind=Deployment`, `/v1, Kind=Pod`. */
 function printKind({ apiVersion, kind }: JsonObject): string {
   const text = typeof apiVersion === "string" ? apiVersion : "";
   return `${text.includes("/") ? text : `/${text}`}, Kind=${typeof kind === "string" ? kind : ""}`;

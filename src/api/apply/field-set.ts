@@ -20,7 +20,7 @@ type MutableFieldSet = Record<PathElement, FieldSet>;
 
 const self = ".";
 
-/** As a set: the empty set. As an entry of a set: a member without children. */
+/** `none` is the empty set. Inside of another set, it is a member without children. */
 export const none: FieldSet = Object.freeze({});
 
 export function isEmpty(set: FieldSet): boolean {
@@ -136,7 +136,7 @@ export function withoutTrees(set: FieldSet, trees: FieldSet): FieldSet {
   return result;
 }
 
-/** Only the members without children. */
+/** Returns only the members without children. */
 export function leavesOf(set: FieldSet): FieldSet {
   const result: MutableFieldSet = {};
   for (const element in set) if (element !== self) result[element] = leavesOf(set[element]!);

@@ -27,7 +27,7 @@ const byOutline = new Cache<string, KnownFields>({
   ageMs: 5 * 60_000,
   bytesOf: (_, outline) => 12 * outline.length,
 });
-/** By the JSON of the object without its name. The sets are those of `byOutline`. */
+/** The key is the JSON of the object without its name. The sets are those of `byOutline`. */
 const byText = new Cache<string, KnownFields>({
   name: "field-sets-by-text",
   bytesMax: 1024 * 1024,

@@ -47,7 +47,7 @@ const ownerOf = (entry: ManagedFieldsEntry, fields: FieldSet): Owner => ({
   fields,
 });
 
-/** From entries that a client or an admission plugin wrote. Throws TypeError if they are invalid. */
+/** Reads the owners from entries that a client or an admission plugin wrote. Throws TypeError if they are invalid. */
 export function readOwners(entries: readonly ManagedFieldsEntry[]): Owners {
   const owners = new Map<string, Owner>();
   for (const [index, entry] of entries.entries()) {

@@ -92,7 +92,7 @@ export function* apply(request: Apply): WithConversions<Applied> {
   return { object, owners: after };
 }
 
-/** For an object without managedFields: all its fields belong to the manager `before-first-apply`. */
+/** Gives all fields of an object without managedFields to the manager `before-first-apply`. */
 function ownersBeforeFirstApply({ live, by, time, versions }: Apply): Owners {
   const unknown: Writer = { ...by, manager: "before-first-apply", operation: "Update" };
   return ownersOfNew({ by: unknown, time, versions, next: live });

@@ -119,7 +119,7 @@ const report = ({ path, problems }: CheckedValue, problem: string): void => {
   problems.push(path === "" ? problem : `${path}: ${problem}`);
 };
 
-/** As Go prints the value with `%v`. */
+/** Prints the value as Go does with `%v`. */
 const goValue = (value: unknown): string => `&{${goPlain(value)}}`;
 
 function goPlain(value: unknown): string {
@@ -135,7 +135,7 @@ function goType(value: unknown): string {
   return typeof value === "boolean" ? "bool" : typeof value;
 }
 
-/** As Go prints the value with `%#v`. */
+/** Prints the value as Go does with `%#v`. */
 function goSyntax(value: unknown): string {
   if (Array.isArray(value)) return `[]interface {}{${value.map(goSyntax).join(", ")}}`;
   if (!isJsonObject(value)) return value === null ? "interface {}(nil)" : JSON.stringify(value);

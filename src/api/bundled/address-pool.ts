@@ -5,7 +5,7 @@ import { conditions, defineOwnKind, object, readyColumn } from "./own-kind.ts";
 
 export interface AddressPool extends KubeObject {
   readonly spec: {
-    /** Like `192.0.2.7`, `192.0.2.200-192.0.2.219` or `198.51.100.0/28`. */
+    /** An entry is an address (`192.0.2.7`), a range (`192.0.2.200-192.0.2.219`) or a CIDR (`198.51.100.0/28`). */
     readonly addresses: readonly string[];
   };
   readonly status?: { readonly conditions?: Condition[] };

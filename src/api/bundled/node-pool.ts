@@ -49,7 +49,7 @@ export interface NodePoolStatus {
 const machineStates = ["Starting", "Running", "Unneeded", "Draining", "Deleting"] as const;
 
 export interface Machine {
-  /** Also the name of its Node. */
+  /** The machine and its Node have the same name. */
   readonly name: string;
   readonly state: (typeof machineStates)[number];
   readonly since: string;

@@ -18,7 +18,7 @@ const reserved: ReadonlySet<string> = new Set(
 
 const relations: ReadonlySet<string> = new Set(["<", "<=", ">=", ">", "==", "!=", "in"]);
 
-/** For each name, the forms of the macro: how many names it binds and how many expressions follow them. */
+/** Each macro has one or more forms. A form says how many names it binds and how many expressions follow them. */
 const macros: Readonly<Record<string, readonly { macro: Macro; names: number; args: number }[]>> = {
   all: [
     { macro: "all", names: 1, args: 1 },

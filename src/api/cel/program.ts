@@ -73,7 +73,7 @@ export class SharedBudget {
     return true;
   }
 
-  /** Like `evaluate`. Can be called while another expression is running. */
+  /** Evaluates a program within the shared budget. Can be called while another expression is running. */
   evaluate(program: Program, variables: Variables): Value {
     const steps = Math.min(this.#left, this.#each);
     const budget = new Budget(steps);

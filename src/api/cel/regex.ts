@@ -19,7 +19,7 @@ const compileStepsMax = 200_000;
 
 /** `test` uses a table that grows as texts are matched. The library would let it grow to 8 MB for each pattern. */
 const tableBytesMax = 256 * 1024;
-/** For larger patterns the table costs more than it saves. */
+/** For larger patterns, the table costs more than it saves. */
 const tableInstructionsMax = 1_000;
 
 export class PatternError extends Error {

@@ -8,7 +8,7 @@ import type { InformerSet } from "./informer/informer-set.ts";
 import { resourceReferences } from "./resources.ts";
 import type { Informer, InformerChange } from "./types.ts";
 
-/** Without a change: a list has become complete. */
+/** A call without a change means that a list has become complete. */
 type Handler = (change?: InformerChange<KubeObject>) => void;
 type Others = ReturnType<typeof open>;
 
@@ -35,7 +35,7 @@ export class GatewayInformers {
     return this.#first.classes;
   }
 
-  /** Undefined: there was no Gateway yet, or not all is known. */
+  /** The result is undefined if there was no Gateway yet, or not all objects are known. */
   get objects() {
     const others = this.#others;
     if (others === undefined || !this.classes.hasSynced) return undefined;

@@ -34,7 +34,7 @@ export function createHttpsTransport(options: HttpsTransportOptions): Transport 
   };
 }
 
-/** For an API server on this machine that listens on a Unix socket. */
+/** Creates a transport for an API server on this machine that listens on a Unix socket. */
 export function createSocketTransport({ path, token }: { readonly path: string; readonly token: string }): Transport {
   return (request) => {
     request.headers.set("Authorization", `Bearer ${token}`);
@@ -44,7 +44,7 @@ export function createSocketTransport({ path, token }: { readonly path: string; 
   };
 }
 
-/** For an API server in this process. */
+/** Creates a client for an API server in this process. */
 export function createLocalClient(options: { readonly transport: Transport; readonly userAgent: string }): Client {
   return createClient({ ...options, batches: (callback) => void setImmediate(callback) });
 }

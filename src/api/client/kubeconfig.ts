@@ -36,7 +36,10 @@ interface Kubeconfig {
   users?: Named<"user", Fields>[];
 }
 
-/** For `context`, or else for the current context. Paths are as written: relative to the folder of the kubeconfig. */
+/**
+ * Reads the settings of `context`, or else of the current context. Paths are as written: relative to the folder of the
+ * kubeconfig.
+ */
 export function parseKubeconfig(text: string, options: { readonly context?: string } = {}): KubeconfigConnection {
   const config = parse(text);
   const contextName = options.context ?? config["current-context"] ?? "";

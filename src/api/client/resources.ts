@@ -5,7 +5,7 @@ import type { ResourceReference } from "./types.ts";
 type Kinds = typeof kinds;
 type ObjectOf<Definition> = Definition extends { readonly object?: infer T } ? Extract<T, KubeObject> : never;
 
-/** By the name of the kind's definition, e.g. `resourceReferences.pods`. */
+/** The key is the name of the kind's definition, as in `resourceReferences.pods`. */
 export const resourceReferences = Object.fromEntries(
   Object.entries(kinds).map(([name, { group, version, plural, kind, namespaced }]) => [
     name,

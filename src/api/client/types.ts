@@ -24,7 +24,7 @@ export interface ObjectName {
 }
 
 export interface ListOptions {
-  /** Absent: all namespaces. */
+  /** If `namespace` is absent, all namespaces are included. */
   readonly namespace?: string;
   readonly labelSelector?: string;
   readonly fieldSelector?: string;
@@ -100,13 +100,13 @@ export interface Client {
     name: ObjectName,
     options?: DeleteOptions,
   ): Promise<unknown>;
-  /** For other paths, such as discovery and logs. Rejects with an ApiError if the code is not 2xx. */
+  /** Requests any other path, such as discovery and logs. Rejects with an ApiError if the code is not 2xx. */
   raw(path: string, init?: RequestInit): Promise<Response>;
 }
 
 /** A local, eventually consistent copy of a resource. Objects are shared and must not be changed. */
 export interface Informer<T extends KubeObject> {
-  /** By `namespace/name`, or `name` for cluster-scoped kinds. */
+  /** The key is `namespace/name`, or `name` for cluster-scoped kinds. */
   get(key: string): T | undefined;
   list(): Iterable<T>;
   /** The objects for which `valuesOf` of the index includes `value`. */

@@ -15,7 +15,7 @@ export class WatchDecodeError extends Error {
 export interface WatchDecoder<T extends KubeObject> {
   /** Events completed by this chunk, in order. Throws WatchDecodeError on a line that is not an event. */
   push(chunk: Uint8Array): WatchEvent<T>[];
-  /** At the end of the stream. An incomplete last event is dropped: the next watch sends it again. */
+  /** Ends the stream. An incomplete last event is dropped: the next watch sends it again. */
   end(): WatchEvent<T>[];
 }
 

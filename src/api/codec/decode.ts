@@ -51,7 +51,7 @@ export function decodeBody<T extends object = KubeObject>(options: DecodeOptions
   }
 }
 
-/** For JSON that is parsed and checked for duplicate keys already. Changes `value` in place. */
+/** Decodes JSON that is parsed and checked for duplicate keys already. Changes `value` in place. */
 export function decodeParsed<T extends object = KubeObject>(value: unknown, type: TypeReference): Decoded<T> {
   return finish({ bytes: new Uint8Array(), contentType: jsonMediaType, type }, { value, problems: [] }) as Decoded<T>;
 }
@@ -164,7 +164,7 @@ export function strictDecodingError(object: KubeObject, problems: readonly strin
 export function decodePatched<T extends object>(options: {
   readonly object: Record<string, unknown>;
   readonly type: TypeReference | undefined;
-  /** For the error message. */
+  /** Error messages quote this text. */
   readonly patchText: () => string;
   /** Top-level fields that the patch may have changed. All others are decoded already. */
   readonly touched?: readonly string[];

@@ -194,7 +194,7 @@ interface FieldInfo {
 
 const fieldInfos = new WeakMap<StructType, readonly FieldInfo[]>();
 
-/** In reverse order of their numbers. */
+/** Returns the fields in reverse order of their numbers. */
 function fieldInfosOf(type: StructType): readonly FieldInfo[] {
   let known = fieldInfos.get(type);
   if (!known) {

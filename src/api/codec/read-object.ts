@@ -9,8 +9,8 @@ import { nestingMax } from "./json-scan.ts";
 import { describeValue, isEmptyScalar, MISMATCH, readScalar, zeroScalar } from "./scalars.ts";
 
 /**
- * Of a request. So many parts cost other requests up to 100 ms. Two bytes are enough for one, but real objects have so
- * many more that the limit of the store stops them first.
+ * A request has at most this many parts, which cost other requests up to 100 ms. Two bytes are enough for a part, but
+ * the parts of real objects are much larger, so the limit of the store stops them first.
  */
 const partsMax = 50_000;
 

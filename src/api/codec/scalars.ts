@@ -167,7 +167,7 @@ function parseRfc3339(text: string, layout: string): { seconds: number; fraction
   return { seconds: ms / 1000, fraction: match[7] ?? "" };
 }
 
-/** In UTC. RFC 3339 cannot express other years. */
+/** The year is that of UTC. RFC 3339 cannot express other years. */
 const hasFourDigitYear = (ms: number): boolean => ms >= -62_167_219_200_000 && ms < 253_402_300_800_000;
 
 /** JavaScript's Date rolls 30 February over; Go refuses it. */

@@ -16,7 +16,10 @@ import {
 import { DecodeError } from "./errors.ts";
 import { nestingMax } from "./json-scan.ts";
 
-/** Aliases can multiply a document. The parsed document may have so many more nodes than the text has characters. */
+/**
+ * Aliases can multiply a document. The parsed document may have at most this many more nodes than the text has
+ * characters.
+ */
 const aliasedNodesMax = 50_000;
 
 const intTag = defineScalarTag("tag:yaml.org,2002:int", {

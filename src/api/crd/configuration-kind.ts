@@ -25,7 +25,7 @@ export interface ConfigurationKindOptions<T> {
   /** All with the same fields. The first is the one that error messages recommend. */
   readonly versions: readonly [string, ...string[]];
   readonly kind: string;
-  /** Of an object; apiVersion, kind and metadata follow by themselves. */
+  /** The schema describes an object without apiVersion, kind and metadata, which are added. */
   readonly schema: Schema;
   /** Rules that a schema cannot express. Called only for documents that are valid by their schema. */
   readonly validate?: (document: T) => readonly FieldError[];

@@ -29,7 +29,10 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
    */
   readonly roles?: { readonly read: "view" | "edit" | "admin"; readonly write?: "edit" | "admin" };
   readonly subresources: readonly Subresource[];
-  /** If several versions or groups serve the same stored objects (events): the resource that owns the storage key. */
+  /**
+   * If several versions or groups serve the same stored objects (events), `storedAs` names the resource that owns the
+   * storage key.
+   */
   readonly storedAs?: { readonly group: string; readonly plural: string };
   /** Convert an object to the resource in `storedAs`, and back. They do not change the argument. */
   readonly toStored?: (object: T) => KubeObject;
@@ -46,7 +49,8 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   /** Copies fields from `old` that an update may not change, e.g. the status. Changes `next`. */
   readonly prepareForUpdate?: (next: T, old: T, context: StrategyContext) => void;
   /**
-   * As `prepareForUpdate`, for writes to `/status`: keeps the old spec, and metadata that such writes may not change.
+   * Takes the place of `prepareForUpdate` in writes to `/status`. Keeps the old spec, and metadata that such writes may
+   * not change.
    */
   readonly prepareForStatusUpdate?: (next: T, old: T, context: StrategyContext) => void;
   /** Validates everything but metadata. Callers use `validate.ts`, which adds the rules for metadata. */
@@ -79,14 +83,14 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly columns: readonly TableColumn<T>[];
   /** Texts for the `Warning:` headers of a successful create or update. */
   readonly warnings?: (object: T, old: T | undefined) => string[];
-  /** Only for custom resources. */
+  /** Only custom resources have this field. */
   readonly custom?: CustomResource;
 }
 
 export interface CustomResource {
   /** Changes whenever the definition of the resource changes. */
   readonly id: string;
-  /** In the form of field selectors: `spec.color`. */
+  /** The fields are written as in field selectors: `spec.color`. */
   readonly selectableFields: readonly string[];
   readonly listKind: string;
   readonly schema: () => JSONSchemaProps;
@@ -134,7 +138,8 @@ export interface Subresource {
   readonly version?: string;
   readonly verbs: readonly Verb[];
   /**
-   * For subresources with the object itself as body (`finalize`): as prepareForStatusUpdate and validateStatusUpdate.
+   * A subresource whose body is the object itself (`finalize`) has these two hooks in place of prepareForStatusUpdate
+   * and validateStatusUpdate.
    */
   readonly prepareForUpdate?: (next: KubeObject, old: KubeObject, context: StrategyContext) => void;
   readonly validateUpdate?: (next: KubeObject, old: KubeObject) => FieldError[];
@@ -147,7 +152,7 @@ export interface TableColumn<T> {
   readonly type: "string" | "integer" | "number" | "boolean" | "date";
   readonly format?: string;
   readonly description: string;
-  /** 0: always shown. Greater than 0: only with `-o wide`. */
+  /** A column with priority 0 is always shown, and others only with `-o wide`. */
   readonly priority: number;
   /** The cell as kubectl prints it. `nowMs` is for ages such as `5m`. */
   readonly value: (object: T, nowMs: number) => string | number | boolean | null;
@@ -191,7 +196,10 @@ interface WithStatus extends KubeObject {
   status?: unknown;
 }
 
-/** For kinds with a status: writes to `/status` cannot change the spec, and other writes cannot change the status. */
+/**
+ * Kinds with a status use these hooks: writes to `/status` cannot change the spec, and other writes cannot change the
+ * status.
+ */
 export const separateStatus = {
   prepareForCreate(object: WithStatus): void {
     object.status = {};

@@ -213,7 +213,7 @@ export function semanticallyEqual(a: unknown, b: unknown, field = ""): boolean {
 
 const differencesMax = 20;
 
-/** For messages: one line `path: before → after` for each changed field. Long lists are truncated. */
+/** Returns one line `path: before → after` for each changed field. Long lists are truncated. */
 export function describeDifferences(before: unknown, after: unknown, path: string): string[] {
   const lines: string[] = [];
   collectDifferences(before, after, path, lines);

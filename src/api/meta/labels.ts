@@ -165,7 +165,7 @@ export function validateLabelSelector(
   return errors;
 }
 
-/** For label selectors and node selectors. Only node selectors can compare numbers. */
+/** Validates an expression of a label selector or a node selector. Only node selectors can compare numbers. */
 export function validateExpression(
   expression: Partial<LabelSelectorRequirement>,
   path: string,

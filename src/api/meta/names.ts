@@ -221,7 +221,7 @@ export function checkPathSegment(value: string): string[] {
   return ["/", "%"].filter((each) => value.includes(each)).map((each) => `may not contain '${each}'`);
 }
 
-/** For the part after the domain in names such as `example.com/controller`. */
+/** Checks the part after the domain in names such as `example.com/controller`. */
 export function checkHttpPath(value: string): string[] {
   return httpPathRegex.test(value) ? [] : [regexMessage("Invalid path", httpPath)];
 }

@@ -122,12 +122,12 @@ export function subtractQuantities(a: Quantity, b: Quantity): Quantity {
   return { nanos: a.nanos - b.nanos, format: a.nanos === 0n ? b.format : a.format };
 }
 
-/** In whole units, e.g. bytes, rounded away from zero. */
+/** Returns the value in whole units, e.g. bytes, rounded away from zero. */
 export function quantityValue(quantity: Quantity): bigint {
   return divideUp(quantity.nanos, nanosPerUnit);
 }
 
-/** In thousandths, e.g. milli-CPUs, rounded away from zero. */
+/** Returns the value in thousandths, e.g. milli-CPUs, rounded away from zero. */
 export function quantityMilliValue(quantity: Quantity): bigint {
   return divideUp(quantity.nanos, nanosPerMilli);
 }

@@ -182,7 +182,10 @@ export function notFound(of: ResourceName, name: string): ApiError {
   return failure(404, "NotFound", message, { details: detailsOf(of, name) });
 }
 
-/** For unknown paths and kinds. kubectl recognises the message as "the server doesn't have a resource type". */
+/**
+ * Returns the error for unknown paths and kinds. kubectl recognises the message as "the server doesn't have a resource
+ * type".
+ */
 export const unknownPath = (): ApiError =>
   failure(404, "NotFound", "the server could not find the requested resource", { details: {} });
 

@@ -2,7 +2,7 @@
 import type { Node, Taint, Toleration } from "../types/core.v1.ts";
 import type { DeviceTaint, DeviceToleration } from "../types/resource.v1.ts";
 
-/** Also for the taints of devices. */
+/** The taint can be that of a node or of a device. */
 export function tolerates(toleration: Toleration | DeviceToleration, taint: Taint | DeviceTaint): boolean {
   if (toleration.effect && toleration.effect !== taint.effect) return false;
   if (toleration.key && toleration.key !== taint.key) return false;

@@ -36,7 +36,7 @@ export function formatAge(time: string | undefined, nowMs: number): string {
 }
 
 /**
- * At most two units, fewer for longer durations: 119s, 9m59s, 179m, 7h59m, 47h, 7d23h, 729d, 2y5d, 8y. Slightly
+ * Prints at most two units, fewer for longer durations: 119s, 9m59s, 179m, 7h59m, 47h, 7d23h, 729d, 2y5d, 8y. Slightly
  * negative durations, which clock skew causes, are 0s.
  */
 export function formatHumanDuration(ms: number): string {

@@ -22,7 +22,7 @@ export interface MetaRules {
   readonly custom?: object;
 }
 
-/** For creates. The name must be generated and the namespace set already. */
+/** Validates the metadata of a new object. The name must be generated and the namespace set already. */
 export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules, path = "metadata"): FieldError[] {
   const checkName = rules.validateName ?? checkDns1123Subdomain;
   const errors: FieldError[] = [];
@@ -43,7 +43,7 @@ export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules, path = "m
   return errors;
 }
 
-/** For updates: which fields may change, and the rules for those. `next` must have a resourceVersion. */
+/** Checks which fields an update changes, and the rules for those. `next` must have a resourceVersion. */
 export function validateObjectMetaUpdate(
   next: ObjectMeta,
   old: ObjectMeta,
@@ -195,7 +195,7 @@ function validateManagedFields(entries: readonly ManagedFieldsEntry[] | undefine
   return errors;
 }
 
-/** Also for the parameter `fieldManager`. */
+/** The parameter `fieldManager` has the same rules. */
 export function validateFieldManager(manager: string, path: string): FieldError[] {
   const errors: FieldError[] = [];
   if (byteLength(manager) > 128) errors.push(tooLong(path, 128));
@@ -207,7 +207,7 @@ export function validateFieldManager(manager: string, path: string): FieldError[
   return errors;
 }
 
-/** Of a template for claims. The controller that makes a claim sets all other fields. */
+/** Validates the metadata of a template for claims. The controller that makes a claim sets all other fields. */
 export function validateTemplateMeta(meta: ObjectMeta | undefined, path: string): FieldError[] {
   const { labels, annotations, ...others } = meta ?? {};
   return [

@@ -6,7 +6,7 @@ import { groupVersionPath, resultTypes, upperFirst } from "./paths.ts";
 import type { SchemaCollector } from "./schemas.ts";
 
 export interface DiscoveryPath {
-  /** Also the name of the v3 document with the path. */
+  /** The path is also the name of its v3 document. */
   readonly path: string;
   item(schemas: SchemaCollector): PathItem;
 }

@@ -17,7 +17,7 @@ export function encodeOpenApiV2(document: Schema): Uint8Array {
 type Write = (out: WireWriter, number: number, value: unknown) => void;
 
 interface Message {
-  /** By name in JSON, in the order of field numbers. */
+  /** The key is the name in JSON. The fields are in the order of their numbers. */
   readonly fields: Readonly<Record<string, readonly [number: number, Write]>>;
   /** The field for members whose names begin with `x-`. */
   readonly extensions?: number;

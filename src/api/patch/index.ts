@@ -31,7 +31,10 @@ export interface PatchRequest {
   readonly patch: Uint8Array | { readonly parsed: unknown };
   /** Fields that the patch does not name are shared with `original`, not copied. The caller must not change them. */
   readonly sharesRest?: boolean;
-  /** For example `apps/v1.Deployment`. Absent if the type is unknown. Strategic merge needs a built-in type. */
+  /**
+   * An example is `apps/v1.Deployment`. The field is absent if the type is unknown. Strategic merge needs a built-in
+   * type.
+   */
   readonly type?: TypeReference;
 }
 
@@ -80,8 +83,8 @@ function copyOfMembers(object: JsonObject, names: readonly string[]): JsonObject
 }
 
 /**
- * For JSON patches of admission webhooks and policies. Returns undefined if a `test` operation fails: the patch is not
- * meant for this object. Throws PatchError, or 422 if the result does not fit the type.
+ * Applies a JSON patch of an admission webhook or a policy. Returns undefined if a `test` operation fails: the patch is
+ * not meant for this object. Throws PatchError, or 422 if the result does not fit the type.
  */
 export function applyOperations(
   original: object,

@@ -45,9 +45,9 @@ export function applyStrategicMergePatch(target: JsonObject, patch: JsonObject, 
 export interface MergeRule {
   readonly type: Type | undefined;
   readonly mergeKey: string | undefined;
-  /** For lists: merge element by element, not as a whole. */
+  /** A list is merged element by element, not as a whole. */
   readonly merge: boolean;
-  /** For objects: replace as a whole. */
+  /** An object is replaced as a whole. */
   readonly replace: boolean;
   readonly retainKeys: boolean;
 }

@@ -43,7 +43,7 @@ const webhooks = rulesFrom<ValidatingWebhookConfiguration & KubeObject>(({ webho
   ),
 );
 
-/** By plural name, in the group `admissionregistration.k8s.io`. */
+/** The key is the plural name in the group `admissionregistration.k8s.io`. */
 export const configurationRules: Readonly<Record<string, Rules>> = {
   validatingwebhookconfigurations: webhooks,
   mutatingwebhookconfigurations: webhooks,

@@ -10,7 +10,7 @@ export interface Problem {
   readonly code: ProblemCode;
   /** `critical`: something does not work at all, or data is at risk. */
   readonly severity: "critical" | "warning";
-  /** For pods their workload, such as the Deployment. */
+  /** The problem of a pod names its workload, such as the Deployment. */
   readonly object: ProblemObject;
   /** RFC 3339. Absent if no object records it. */
   readonly since?: string | undefined;

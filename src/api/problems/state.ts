@@ -52,7 +52,7 @@ export interface CertificateWarning {
 }
 
 export interface ProblemSource {
-  /** For all namespaces. */
+  /** The path lists the objects of all namespaces. */
   readonly path: string;
   /** The answer is a list of the Kubernetes API, and the state wants its `items`. Otherwise it wants the whole answer. */
   readonly isList: boolean;

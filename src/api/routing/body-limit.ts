@@ -5,7 +5,9 @@ const ownAnnotation = "kubun.dev/max-body-size";
 /** Many charts set it. Its units are `k`, `m` and `g`, all of them powers of 1024. */
 const nginxAnnotation = "nginx.ingress.kubernetes.io/proxy-body-size";
 
-/** Undefined: no limit, which zero also stands for. `report` gets what is wrong with an annotation. */
+/**
+ * Returns undefined if there is no limit, which zero also stands for. `report` gets what is wrong with an annotation.
+ */
 export function bodyLimitOf(
   annotations: Readonly<Record<string, string>> = {},
   report: (message: string) => void,

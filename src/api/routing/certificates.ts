@@ -4,7 +4,7 @@ import type { Ingress } from "#api/types/networking.v1.ts";
 /** The end of the names of Secrets that the cluster fills with certificates without being asked. */
 export const automaticSuffix = "-kubun-tls";
 
-/** For a host without a certificate of its user. */
+/** Names the Secret for a host that has no certificate of its user. */
 export const secretForHost = (host: string): string =>
   `${host.startsWith("*.") ? `${host.slice(2)}-wildcard` : host}${automaticSuffix}`;
 

@@ -10,7 +10,7 @@ import { hostsOf } from "./gateway/plan.ts";
 import { planIngresses } from "./ingress.ts";
 import type { HostOwner } from "./route.ts";
 
-/** Only Ingresses and Gateways that kubun serves. */
+/** The lists hold only Ingresses and Gateways that kubun serves. */
 export interface HostObjects {
   readonly ingresses: readonly Ingress[];
   readonly gateways: readonly Gateway[];

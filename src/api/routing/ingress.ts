@@ -15,7 +15,7 @@ import type { HostOwner, PathMatch, Route, RouteBackend, RouteCertificate, Route
 export const ingressController = "kubun.dev/ingress";
 /** The IngressClass that the cluster creates. */
 export const ownClassName = "kubun";
-/** At that class: what proves to an ACME server that a node belongs to the cluster's account. */
+/** This annotation of the IngressClass proves to an ACME server that a node belongs to the cluster's account. */
 export const thumbprintAnnotation = "kubun.dev/acme-thumbprint";
 /** At that class, while an ACME server validates a host by TLS-ALPN-01: `HOST=TOKEN`. */
 export const challengeAnnotation = "kubun.dev/acme-tls-challenge";

@@ -6,7 +6,7 @@ import { Budget, patternCost, PatternError, Regex } from "#api/cel/index.ts";
 
 /** Some 500 instructions; `[0-9a-f]{32}` has 32. */
 const costMax = 5_000;
-/** For all expressions that one request is compared with: 10 ms in the worst case. */
+/** The limit applies to all expressions that one request is compared with. It takes 10 ms in the worst case. */
 const workMax = 200_000;
 
 /** The request is too long for the expressions that it has to be compared with. */
@@ -20,7 +20,7 @@ export interface Work {
 }
 
 export class Pattern {
-  /** Of the compilation, and a measure of the memory. */
+  /** The cost of the compilation is also a measure of the memory. */
   readonly cost: number;
   readonly #regex: Regex;
 

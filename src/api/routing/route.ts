@@ -5,7 +5,10 @@ import type { Pattern } from "./pattern.ts";
 export interface Route {
   /** `Ingress shop/web`, for messages. */
   readonly owner: string;
-  /** In lower case. `*.example.com`: all names with one more label. `**.example.com`: with any number of them. Empty: any host. */
+  /**
+   * The host is in lower case. `*.example.com` matches all names with one more label, and `**.example.com` those with
+   * any number of them. An empty host matches any host.
+   */
   readonly host: string;
   readonly path: PathMatch;
   /** A request must fit these as well. */
@@ -15,7 +18,7 @@ export interface Route {
   /** Each gets its share of the requests. */
   readonly backends: readonly WeightedBackend[];
   readonly filters?: RouteFilters | undefined;
-  /** From the last byte of a request to the head of the response. */
+  /** The time runs from the last byte of a request to the head of the response. */
   readonly timeoutMs?: number | undefined;
   /** A request with a larger body is refused. */
   readonly bodyBytesMax?: number | undefined;
@@ -111,7 +114,7 @@ export interface Routes {
   readonly routes: readonly Route[];
   readonly certificates: readonly RouteCertificate[];
   readonly problems: readonly RouteProblem[];
-  /** By host. */
+  /** The key is the host. */
   readonly owners: ReadonlyMap<string, HostOwner>;
 }
 

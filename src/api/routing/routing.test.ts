@@ -71,7 +71,7 @@ describe("routes with further conditions", () => {
   });
   const a = { name: "a", value: "1" };
   const b = { name: "b", value: "2" };
-  // In the opposite of their order.
+  // The routes are given in the opposite of their order.
   const table = new RouteTable([
     route("any", {}),
     route("later", {}),

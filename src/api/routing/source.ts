@@ -12,7 +12,7 @@ export interface RoutingInformers {
   readonly ingresses: Informer<Ingress>;
   readonly classes: Informer<IngressClass>;
   readonly services: Informer<Service>;
-  /** Absent: only Ingresses are served. */
+  /** If `gateways` is absent, only Ingresses are served. */
   readonly gateways?: Pick<GatewayInformers, "objects" | "subscribe">;
 }
 
@@ -50,7 +50,7 @@ export class RoutingSource {
     return () => cancels.forEach((cancel) => cancel?.());
   }
 
-  /** Without `problemOfSecret`, all certificates count as valid. */
+  /** If `problemOfSecret` is absent, all certificates count as valid. */
   plan({
     userOfPort,
     problemOfSecret = () => undefined,
@@ -61,7 +61,7 @@ export class RoutingSource {
     return planRouting(this.served, objects && { ...objects, services, userOfPort, problemOfSecret });
   }
 
-  /** By `namespace/name`. Until the next plan, subscribers learn of changes of this Service. */
+  /** Finds a Service by `namespace/name`. Until the next plan, subscribers learn of changes of this Service. */
   findService(key: string): Service | undefined {
     this.#usedServices.add(key);
     return this.informers.services.get(key);

@@ -5,9 +5,9 @@ import type { PathMatch, Route, ValueMatch } from "./route.ts";
 /** What routes see of a request. */
 export interface RoutedRequest {
   readonly method: string;
-  /** Without a port, in lower case. */
+  /** The host has no port, and is in lower case. */
   readonly host: string;
-  /** Without query and escapes. */
+  /** The path has no query and no escapes. */
   readonly path: string;
   /** Path and query as the client has sent them. */
   readonly target: string;
@@ -16,7 +16,7 @@ export interface RoutedRequest {
 }
 
 export class RouteTable {
-  /** By host. The routes of a host are in the order in which they are tried. */
+  /** The key is the host. The routes of a host are in the order in which they are tried. */
   readonly #hosts = new Map<string, Route[]>();
 
   readonly #hasDeepWildcards: boolean;
@@ -108,7 +108,7 @@ function valueOf(headers: RoutedRequest["headers"], wanted: string): string | un
   return values.length === 0 ? undefined : values.join(",");
 }
 
-/** Of a parameter that occurs several times, the first counts. */
+/** If a parameter occurs several times, the first value counts. */
 function matchesQuery(wanted: readonly ValueMatch[], target: string, work: Work): boolean {
   const start = target.indexOf("?");
   const parameters = new URLSearchParams(start < 0 ? "" : target.slice(start));

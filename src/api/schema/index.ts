@@ -36,7 +36,7 @@ export type Scalar =
 export interface ScalarType {
   readonly kind: "scalar";
   readonly scalar: Scalar;
-  /** As in the type data: `string`, `core/v1.RestartPolicy`, `resource.Quantity`. */
+  /** The name is that of the type data: `string`, `core/v1.RestartPolicy`, `resource.Quantity`. */
   readonly name: string;
   /** All permitted values of an enumeration. */
   readonly values: readonly string[] | undefined;

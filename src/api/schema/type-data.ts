@@ -27,7 +27,7 @@ export interface TypeData {
   readonly name: string;
   /** The underlying type of a named type that is not a struct. */
   readonly type?: string;
-  /** For named lists: the list is a message in protobuf. */
+  /** A named list with this mark is a message in protobuf. */
   readonly nullable?: true;
   /** `values` has all permitted values. */
   readonly closed?: true;

@@ -20,7 +20,7 @@ class Undecided extends Error {
 /** Decisions of webhooks that one evaluation may need. */
 const decisionsMax = 64;
 
-/** For use inside of `whenDecided`. Each decision of a webhook is asked for once. */
+/** Returns an authorizer for use inside of `whenDecided`. Each decision of a webhook is asked for once. */
 export function decideAtOnce(authorize: Authorizer["authorize"]): (user: UserInfo, attributes: Attributes) => Decision {
   const known = new Map<string, Decision>();
   return (user, attributes) => {

@@ -67,7 +67,7 @@ export function matchExceptNamespace(
   const included = isForAnyName ? rules : rules.filter(matchesName);
   const definition = matchRules(context, { rules: included, matchPolicy }, request);
   if (definition === undefined || !objectMatches(objectSelector, request)) return undefined;
-  // For any name: a rule that excludes some names does not exclude all.
+  // A rule that excludes some names does not exclude a request for any name.
   const excluding = excluded.filter((rule) => matchesName(rule) && !(isForAnyName && rule.resourceNames?.length));
   return matchRules(context, { rules: excluding, matchPolicy }, request) ? undefined : definition;
 }
@@ -119,7 +119,9 @@ function resourceMatches(pattern: string, resource: string, subresource: string)
 
 const isNamespace = ({ group, plural }: ResourceDefinition): boolean => group === "" && plural === "namespaces";
 
-/** For a Namespace object: its own name. Empty at the cluster scope. */
+/**
+ * Returns the namespace of the request. That of a Namespace object is its own name. It is empty at the cluster scope.
+ */
 export const namespaceOf = ({ definition, namespace, name }: AdmissionRequest): string =>
   isNamespace(definition) ? name : namespace;
 

@@ -40,7 +40,7 @@ export interface AdmissionPlugin {
   validate?(request: AdmissionRequest): void | Promise<void>;
 }
 
-/** For `matches`: requests for one resource or one of its subresources. */
+/** Returns a value for `matches` that selects the requests for one resource or one of its subresources. */
 export const forResource =
   ({ group, resource }: ResourceName, subresource = "") =>
   ({ definition, subresource: requested }: AdmissionRequest): boolean =>
@@ -53,7 +53,7 @@ export interface AdmissionRequest {
   readonly definition: ResourceDefinition;
   readonly subresource: string;
   readonly namespace: string;
-  /** For an object without a name: its `generateName`. */
+  /** An object without a name has its `generateName` here. */
   readonly name: string;
   /**
    * Undefined for DELETE. For a subresource with a kind of its own, such as `binding`, an object of that kind
@@ -84,15 +84,16 @@ export interface ClientRequest {
 
 /** What plugins may read. Objects from here are shared and must not be changed. */
 export interface PluginContext {
-  /** From the watch cache, else from the store: the namespace may have been created a moment ago. */
+  /** Reads from the watch cache, else from the store: the namespace may have been created a moment ago. */
   namespace(name: string): Promise<DeepReadonly<KubeObject> | undefined>;
   /** The same. The account `default` of a new namespace is waited for, since a controller creates it. */
   serviceAccount(namespace: string, name: string): Promise<DeepReadonly<KubeObject> | undefined>;
-  /** From the watch cache; empty where the kind is not served. */
+  /** Reads from the watch cache. The list is empty where the kind is not served. */
   list(of: ResourceName, namespace: string): readonly DeepReadonly<KubeObject>[];
   get(of: ResourceName, key: ObjectKey): DeepReadonly<KubeObject> | undefined;
   /**
-   * In the definition's version. An empty name means every object of the namespace, an empty namespace all namespaces.
+   * Returns the objects in the definition's version. An empty name means every object of the namespace, an empty
+   * namespace all namespaces.
    */
   objects(definition: ResourceDefinition, of: ObjectKey): Promise<readonly KubeObject[]>;
   /** A function of all objects of a resource. Its result is kept until one of them changes. */
@@ -124,7 +125,7 @@ export interface PluginContext {
 
 /** The part of a plugin in the file of `--admission-control-config-file`. */
 export interface PluginConfiguration {
-  /** Undefined: the file has none for this plugin. */
+  /** `document` is undefined if the file has no document for this plugin. */
   readonly document: unknown;
   /** The server of a kubeconfig. */
   reviewServer(path: string): Promise<ReviewServer>;
@@ -149,6 +150,6 @@ export interface AdmissionSettings {
   /** Names of plugins, as in the flags `--enable-admission-plugins` and `--disable-admission-plugins`. */
   readonly enable: readonly string[];
   readonly disable: readonly string[];
-  /** By the name of the plugin. */
+  /** The key is the name of the plugin. */
   readonly configurations?: ReadonlyMap<string, PluginConfiguration>;
 }

@@ -18,7 +18,7 @@ export interface Remote extends RemoteVersion {
   readonly isAvailable: boolean;
 }
 
-/** By `group/version`. */
+/** The key is `group/version`. */
 export type Remotes = ReadonlyMap<string, Remote>;
 
 export function remotesOf(services: readonly APIService[]): Remotes {

@@ -65,7 +65,7 @@ const checkMs = 10_000;
 export function publishAuthenticationConfig(of: {
   readonly world: World;
   readonly cache: WatchCache;
-  /** Of ConfigMaps. */
+  /** The definition of ConfigMaps. */
   readonly definition: ResourceDefinition;
   readonly registry: Registry;
   readonly frontProxy: FrontProxy;

@@ -11,7 +11,7 @@ import { requestHeaders } from "./headers.ts";
 export interface ExtensionRequest {
   readonly method: string;
   readonly path: string;
-  /** With its `?`, or empty. */
+  /** The query begins with its `?`, or is empty. */
   readonly query: string;
   readonly headers: Headers;
   readonly body: OutboundRequest["body"];

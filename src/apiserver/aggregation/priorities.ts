@@ -40,7 +40,7 @@ const versions: Readonly<Record<string, number>> = {
   "flowcontrol.apiserver.k8s.io/v1": 21,
 };
 const versionDefault = 15;
-/** For custom resources. */
+/** Custom resources have this priority. */
 const custom: Priority = { group: 1000, version: 100 };
 
 export const isBuiltInGroup = (group: string): boolean => Object.hasOwn(groups, group);

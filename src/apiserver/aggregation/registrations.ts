@@ -60,7 +60,7 @@ function registrationOf(definition: ResourceDefinition): APIService {
   return {
     metadata: { name: nameOf(definition), labels: { [managedLabel]: isBuiltInGroup(group) ? "onstart" : "true" } },
     spec: {
-      // Without empty fields, like an object from a request.
+      // The object has no empty fields, as if it came from a request.
       ...(group === "" ? {} : { group }),
       version,
       groupPriorityMinimum: groupPriority(group),

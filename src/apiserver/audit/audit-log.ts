@@ -8,9 +8,12 @@ import { compilePolicy, type FindTreatment, type Level, type Policy, type Treatm
 import { TokenBuckets } from "../token-buckets.ts";
 
 export interface AuditBackend {
-  /** As in `apiserver_audit_error_total`. */
+  /** The metric `apiserver_audit_error_total` has this name as a label. */
   readonly name: string;
-  /** Undefined: there is nothing to wait for. Else resolves to whether the request may go on. Never rejects. */
+  /**
+   * Returns undefined if there is nothing to wait for. Otherwise resolves to whether the request may go on. Never
+   * rejects.
+   */
   process(event: AuditEvent): Promise<boolean> | undefined;
   /** Events that were lost so far. */
   readonly lost: number;
@@ -66,7 +69,10 @@ export class AuditLog {
     return isLogged;
   }
 
-  /** Undefined: there is nothing to wait for. False: the request must not go on without this event. */
+  /**
+   * Returns undefined if there is nothing to wait for. Resolves to false if the request must not go on without this
+   * event.
+   */
   process(event: AuditEvent): Promise<boolean> | undefined {
     this.#events++;
     const waiting = this.#options.backends.flatMap((backend) => backend.process(event) ?? []);

@@ -25,17 +25,17 @@ export interface BackendOptions {
     readonly sizeMax: number;
     /** How long a batch waits until it is full. */
     readonly waitMs: number;
-    /** Of batches. */
+    /** The rate counts batches. */
     readonly throttle?: Rate | undefined;
     /** Batches that are written at the same time. */
     readonly parallelMax: number;
   };
-  /** Absent: a batch that cannot be written is lost. */
+  /** If `retryMs` is absent, a batch that cannot be written is lost. */
   readonly retryMs?: number;
   readonly truncate?: { readonly eventSizeMax: number; readonly batchSizeMax: number } | undefined;
 }
 
-/** Of all waiting events together, in characters. */
+/** The limit applies to all waiting events together, in characters. */
 const bufferedSizeMax = 64 * 1024 * 1024;
 const warningIntervalMs = 60_000;
 const closeMs = 2_000;
@@ -46,9 +46,9 @@ export class BufferedBackend implements AuditBackend {
   readonly #options: BackendOptions;
   readonly #throttle: TokenBucket | undefined;
   #waiting: string[] = [];
-  /** Of the waiting events and of those that are being written. */
+  /** The size includes the events that are being written. */
   #waitingSize = 0;
-  /** When the oldest waiting event came. */
+  /** The time at which the oldest waiting event came. */
   #oldestMs = 0;
   /** Batches that are being written. */
   readonly #writes = new Set<Promise<void>>();

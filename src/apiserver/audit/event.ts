@@ -16,9 +16,9 @@ export interface AuditedRequest {
   readonly url: URL;
   readonly nowMs: number;
   readonly info: RequestInfo;
-  /** After impersonation. */
+  /** The user after impersonation. */
   readonly user: UserInfo;
-  /** Before impersonation; undefined if authentication has failed. */
+  /** The user before impersonation. It is undefined if authentication has failed. */
   readonly authenticatedUser?: UserInfo | undefined;
 }
 
@@ -33,7 +33,10 @@ export interface StageReached {
 export interface AuditEvent {
   /** One line of JSON, without its end. */
   readonly text: string;
-  /** For backends that accept less: without bodies. Undefined if the event has none. */
+  /**
+   * Returns the event without bodies, for backends that accept less. The function is undefined if the event has no
+   * bodies.
+   */
   readonly shortened: (() => string) | undefined;
 }
 
@@ -103,7 +106,7 @@ function objectReference(info: ResourceRequestInfo, url: URL, { object }: AuditR
   };
 }
 
-/** Of the path, or of a list or watch that selects one name. */
+/** Returns the name in the path, or the one name that a list or watch selects. */
 export function targetName(info: RequestInfo, url: URL): string {
   if (info.type === "path" || info.name !== "" || url.search === "") return info.type === "path" ? "" : info.name;
   const [, selected = ""] = /(?:^|,)metadata\.name==?([^,]*)/.exec(url.searchParams.get("fieldSelector") ?? "") ?? [];

@@ -19,7 +19,10 @@ import { AuditRecord } from "./record.ts";
 import { withEnd } from "./stream-end.ts";
 
 type Middleware = (context: RequestContext, next: Handler) => Promise<Response>;
-/** Undefined: there is nothing to wait for. False: an event could not be stored that the request needs. */
+/**
+ * Undefined means that there is nothing to wait for. False means that an event which the request needs could not be
+ * stored.
+ */
 type Written = Promise<boolean> | undefined;
 
 export interface AuditMiddleware {
@@ -124,7 +127,7 @@ class Journal {
     return this.reached(context, record, isRefused ? "ResponseStarted" : "ResponseComplete", status);
   }
 
-  /** For a refused request that the policy has at None. */
+  /** Makes the record for a refused request that the policy has at None. */
   #refusal(context: RequestContext, { code }: ApiError): AuditRecord | undefined {
     if (code < 400 || code >= 500 || ordinaryCodes.has(code)) return undefined;
     const { info, request, authenticatedUser } = context;

@@ -10,9 +10,9 @@ import { type Send, webhookOutput } from "./webhook-output.ts";
 import { LogFile, type LogFileOptions, standardOutput } from "#lib/log-file/index.ts";
 
 export interface AuditSettings {
-  /** Absent: the default policy. */
+  /** If `policyFile` is absent, the default policy applies. */
   readonly policyFile: string | undefined;
-  /** Absent: no file. The path `-` is standard output. */
+  /** If `log` is absent, no file is written. The path `-` is standard output. */
   readonly log: (Omit<LogFileOptions, "log"> & BackendOptions) | undefined;
   readonly webhook: (BackendOptions & { readonly send: Send; readonly initialBackoffMs: number }) | undefined;
   /** The users of the cluster's own parts, for the default policy. */

@@ -208,7 +208,7 @@ function matchesResource(
 
 function matchesPattern(pattern: string, { resource, subresource }: Resource): boolean {
   if (pattern === "*") return true;
-  // As upstream, `pods/*` also matches `pods`.
+  // `pods/*` also matches `pods`, as it does upstream.
   if (pattern.endsWith("/*")) return pattern.slice(0, -2) === resource;
   if (subresource === "") return pattern === resource;
   return pattern === `${resource}/${subresource}` || pattern === `*/${subresource}`;

@@ -28,7 +28,7 @@ export class AuditRecord {
   object: NotedObject | undefined;
   requestBody: ReadBody | undefined;
   responseBody: ReadBody | undefined;
-  /** Of a successful response that is a Status. */
+  /** A successful response that is a Status is kept here. */
   status: Partial<Status> = {};
   /** Something besides the decision about access has an annotation. */
   isAnnotated = false;
@@ -71,7 +71,7 @@ export class AuditRecord {
     if (this.has("RequestResponse")) this.responseBody = body;
   }
 
-  /** For responses that go on after their start. Call the returned function at their end. */
+  /** Marks a response that goes on after its start. Call the returned function at their end. */
   beginStream(): () => void {
     const stream: Stream = { hasEnded: false, onEnd: undefined };
     this.#stream = stream;

@@ -5,7 +5,7 @@ import type { ApiServerOptions } from "../options.ts";
 import { readKubeletKeys } from "../registry/lifecycle/kubelet-keys.ts";
 import type { CertificateUser } from "../types.ts";
 
-/** Undefined: the certificate is accepted, like all that are not of nodes. */
+/** Undefined means that the certificate is accepted at once, which holds for all that are not of nodes. */
 export type IsAccepted = (user: CertificateUser) => Promise<boolean> | undefined;
 
 /** `ofMembers` knows the nodes that have joined by a join token. All others have their keys by a request. */

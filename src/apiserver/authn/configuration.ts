@@ -5,14 +5,14 @@ import { duplicates, issuerProblems, issuerSchema, type JwtIssuer } from "./jwt/
 
 export interface AuthenticationConfiguration {
   readonly jwt?: readonly JwtIssuer[];
-  /** Absent: the flag `--anonymous-auth` decides. */
+  /** If `anonymous` is absent, the flag `--anonymous-auth` decides. */
   readonly anonymous?: AnonymousAccess;
 }
 
 /** Requests without credentials. */
 export interface AnonymousAccess {
   readonly enabled: boolean;
-  /** Only these paths; all if there are none. */
+  /** Only these paths allow anonymous requests. An empty list allows all paths. */
   readonly conditions?: readonly { readonly path: string }[];
 }
 

@@ -11,7 +11,7 @@ export interface ServiceAccountTokensOptions {
   readonly world: World;
   readonly issuer: string;
   readonly signature: TokenSignature;
-  /** From the watch cache. A token is invalid once its account, pod, secret or node is deleted. */
+  /** Finds an object in the watch cache. A token is invalid once its account, pod, secret or node is deleted. */
   readonly find: (
     plural: "serviceaccounts" | "pods" | "secrets" | "nodes",
     key: BoundKey,

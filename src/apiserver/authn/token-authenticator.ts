@@ -20,14 +20,14 @@ export interface Authenticated {
 
 const authenticatedGroup = "system:authenticated";
 
-/** Of groups that only certificates of this cluster can have. They prove that a node has joined. */
+/** Only certificates of this cluster can have groups with this prefix. They prove that a node has joined. */
 export const ownGroupPrefix = "kubun:";
 
 export const withAuthenticated = (groups: readonly string[]): readonly string[] => [
   ...new Set([...groups, authenticatedGroup]),
 ];
 
-/** For users whom another server vouches for. */
+/** Returns the groups that a user may keep when another server vouches for the user. */
 export const foreignGroups = (groups: readonly string[]): readonly string[] =>
   withAuthenticated(groups.filter((group) => !group.startsWith(ownGroupPrefix)));
 

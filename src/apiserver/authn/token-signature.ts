@@ -9,7 +9,7 @@ export interface TokenSignature {
   readonly algorithm: "ES256" | "RS256";
   /** The `kid` in token headers and in the published key set. */
   readonly keyId: string;
-  /** Of all keys that verify tokens, with `kid` and `alg`. Another array when the keys have changed. */
+  /** The list has all keys that verify tokens, with `kid` and `alg`. It is another array when the keys have changed. */
   readonly publicJwks: readonly Readonly<Record<string, unknown>>[];
   sign(data: Uint8Array): Uint8Array;
   verify(data: Uint8Array, signature: Uint8Array): boolean;

@@ -9,12 +9,12 @@ export interface ResourceAttributes {
   readonly type: "resource";
   readonly verb: string;
   readonly group: string;
-  /** With the subresource: `pods/log`. */
+  /** The resource includes the subresource: `pods/log`. */
   readonly resource: string;
   readonly namespace: string;
-  /** From the path, or from a field selector for one `metadata.name`. */
+  /** The name comes from the path, or from a field selector for one `metadata.name`. */
   readonly name: string;
-  /** Of the API; empty if it is not known. */
+  /** The version of the API is empty if it is not known. */
   readonly version?: string;
   /** Selectors of a list or watch, as they came. Only webhooks get them. */
   readonly fieldSelector?: string;
@@ -70,7 +70,7 @@ export function requiredAttributes(info: RequestInfo, url: URL): readonly Attrib
   return isStream && attributes.verb === "get" ? [attributes, { ...attributes, verb: "create" }] : [attributes];
 }
 
-/** Only equalities. Ignores a selector with escapes, which would have to be decoded first. */
+/** Returns only the equalities. Ignores a selector with escapes, which would have to be decoded first. */
 export function selectedFields(selector: string): Record<string, string> | undefined {
   if (selector === "" || selector.includes("\\")) return undefined;
   const terms = selector.split(",").map((term) => /^([\w./-]+)==?([^=!]*)$/.exec(term));

@@ -72,7 +72,7 @@ interface Question {
   readonly modes: readonly AuthorizerMode[];
   readonly user: UserInfo;
   readonly attributes: Attributes;
-  /** Of the modes that have not decided. */
+  /** The reasons come from the modes that have not decided. */
   readonly reasons: string[];
   readonly errors: string[];
 }

@@ -63,14 +63,14 @@ const heldRuleBytes = 40;
 const ageMs = 5 * 60_000;
 
 export class RbacIndex {
-  /** By `<namespace>/<name>`; ClusterRoles have no namespace. */
+  /** The key is `<namespace>/<name>`. ClusterRoles have no namespace. */
   readonly #roles = new Map<string, readonly PolicyRule[]>();
   readonly #bindings = new Map<string, readonly Grant[]>();
   /** Subject → namespace of the binding → grants. */
   readonly #bySubject = new Map<string, Map<string, Set<Grant>>>();
   /**
-   * By namespace, user and groups. Any change of a role or binding clears both caches. Clients without credentials choose
-   * parts of the keys of both.
+   * The key consists of namespace, user and groups. Any change of a role or binding clears both caches. Clients without
+   * credentials choose parts of the keys of both.
    */
   readonly #effectiveRules = new Cache<string, EffectiveRules>({
     name: "rbac-rules",

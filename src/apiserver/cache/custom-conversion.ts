@@ -16,7 +16,10 @@ function then<T, U>(value: Maybe<T>, next: (value: T) => U): Maybe<U> {
 
 const known = new WeakMap<ResourceDefinition, WeakMap<CacheEntry, CacheEntry>>();
 
-/** In the order of `entries`. A promise only if a webhook converts; it rejects if the webhook fails. */
+/**
+ * Returns the objects in the order of `entries`. The result is a promise only if a webhook converts; it rejects if the
+ * webhook fails.
+ */
 export function convertEntries(
   definition: ResourceDefinition,
   entries: readonly CacheEntry[],

@@ -46,7 +46,7 @@ export class CacheEntry implements Stored {
     return new CacheEntry({ key, namespace, name, value, revision });
   }
 
-  /** In the storage version. Parsed once. */
+  /** Returns the fields in the storage version. They are parsed once. */
   selectable(definition: ResourceDefinition): Selectable {
     if (this.#selectable?.definition !== definition)
       this.#selectable = selectableOf(definition, decodeShared(this) as KubeObject);

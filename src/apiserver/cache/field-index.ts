@@ -29,7 +29,7 @@ export class FieldIndex implements CacheFollower {
     this.#valueOf = valueOf;
   }
 
-  /** By key, in no order. */
+  /** Returns the entries by key, in no order. */
   get(value: string): ReadonlyMap<string, CacheEntry> | undefined {
     return this.#entries.get(value);
   }

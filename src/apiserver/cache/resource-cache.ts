@@ -30,7 +30,10 @@ export interface CacheWatcher {
   end(): void;
 }
 
-/** As upstream. A watcher without bookmarks can resume in a resource that rarely changes, however long it was quiet. */
+/**
+ * Upstream has the same minimum. A watcher without bookmarks can resume in a resource that rarely changes, however long
+ * it was quiet.
+ */
 const windowEventsMin = 100;
 
 export class ResourceCache {
@@ -148,7 +151,7 @@ export class ResourceCache {
     this.#sorted.insert(slot);
   }
 
-  /** In key order. Later changes do not affect the result. */
+  /** Returns the entries in key order. Later changes do not affect the result. */
   list(namespace: string): readonly CacheEntry[] {
     return this.page(namespace, 0).entries;
   }
@@ -171,7 +174,8 @@ export class ResourceCache {
   }
 
   /**
-   * In key order: at least all entries that match the trigger. Others may be among them if the field is not indexed.
+   * Returns at least all entries that match the trigger, in key order. Others may be among them if the field is not
+   * indexed.
    */
   candidates({ namespace, trigger }: { namespace: string; trigger: Trigger | undefined }): readonly CacheEntry[] {
     if (trigger?.field === keyField) {

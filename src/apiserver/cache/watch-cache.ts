@@ -26,7 +26,7 @@ interface Waiter {
 /** Keys per request to the store while the cache is filled. */
 const fillPageKeys = 5_000;
 const refillDelayMs = 200;
-/** So many objects of a resource are tried before it is listed again. */
+/** At most this many objects of a resource are tried before it is listed again. */
 const retriedKeysMax = 20;
 
 export class WatchCache {

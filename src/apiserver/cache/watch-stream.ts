@@ -16,7 +16,7 @@ import type { Pause } from "../event-loop.ts";
 import type { Selection } from "./selection.ts";
 
 export interface WatchEncoders {
-  /** For the first object of the stream: a Table has its column definitions there. */
+  /** This encoder writes the first object of the stream, where a Table has its column definitions. */
   readonly first: EventEncoder;
   readonly rest: EventEncoder;
   bookmark(object: KubeObject): Encoded;

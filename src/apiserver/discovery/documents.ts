@@ -80,7 +80,7 @@ function groupNames({ catalogue, remotes }: DiscoverySource, which: "core" | "gr
     .map(([group]) => group);
 }
 
-/** By priority, then by stability and age. The first is the preferred version. */
+/** Sorts the versions by priority, then by stability and age. The first is the preferred version. */
 export function versionsOf({ catalogue, remotes }: DiscoverySource, group: string): readonly string[] {
   const priorities = new Map<string, number>();
   for (const each of catalogue.groups.get(group) ?? []) {

@@ -47,7 +47,7 @@ export class HealthChecks {
     this.#checks = checks;
   }
 
-  /** With `name`, the response of that check alone. */
+  /** If `name` is given, the response is that of this check alone. */
   async respond(endpoint: Endpoint, { searchParams: parameters }: URL, name?: string): Promise<Response> {
     const checks = this.#of(endpoint).filter((each) => (name ?? each.name) === each.name);
     if (checks.length === 0) throw unknownPath();

@@ -27,7 +27,7 @@ export interface EncryptedStorageOptions {
   readonly transformers: () => ResourceTransformers;
 }
 
-/** After so many decrypted values, others get a turn. This takes about two milliseconds. */
+/** The loop yields after this many decrypted values. This takes about two milliseconds. */
 const sliceValues = 256;
 /** How long events wait for a key that is fetched. Then the value counts as unreadable, until it is read again. */
 const fetchMsMax = 500;
@@ -182,7 +182,7 @@ class ValueCodec {
     return events.every(({ kv, prevKv }) => isPlain(kv) && (prevKv === undefined || isPlain(prevKv)));
   }
 
-  /** As `decrypt`, but bounded in time. */
+  /** Does the same as `decrypt`, but is bounded in time. */
   decryptSoon(event: StorageEvent): StorageEvent | Promise<StorageEvent> {
     const kv = event.type === "put" ? this.decrypt(event.kv) : event.kv;
     const prevKv = event.prevKv && this.decrypt(event.prevKv);

@@ -44,7 +44,7 @@ const keepMsMin = 60 * 60_000;
 const retryMs = 5_000;
 
 export class Encryption {
-  /** For the API server. */
+  /** The API server uses this view of the store. */
   readonly storage: Storage;
   readonly #options: EncryptionOptions;
   readonly #keys: ClusterKeys;
@@ -122,7 +122,7 @@ export class Encryption {
     };
   }
 
-  /** For a new `sharedSecret`. */
+  /** Takes a new `sharedSecret` into use. */
   share(secret: string): void {
     this.#keys.share(secret);
   }
@@ -133,8 +133,8 @@ export class Encryption {
   }
 
   /**
-   * On the leader: brings new keys into use, and writes values again that were stored under another write configuration.
-   * Returns the function to stop.
+   * Runs on the leader. Brings new keys into use, and writes values again that were stored under another write
+   * configuration. Returns the function to stop.
    */
   lead(leaderKey: LeaderKey): () => void {
     const { world } = this.#options;

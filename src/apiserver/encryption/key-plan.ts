@@ -150,8 +150,8 @@ export function withImported(
 const retiredMax = 100;
 
 /**
- * After all values were looked at. Keys that no value needs are retired, once the newest has been in use for `keepMs`:
- * until then, a write may be on its way and the history has values of them.
+ * Plans the step after all values were looked at. Keys that no value needs are retired, once the newest has been in use
+ * for `keepMs`: until then, a write may be on its way and the history has values of them.
  */
 export function afterRewrite(
   ring: RingRecord,

@@ -10,7 +10,7 @@ const serverPrefix = `${encryptionPrefix}servers/`;
 const handoverPrefix = `${encryptionPrefix}handover/`;
 export const serverRecordKey = (name: string): string => serverPrefix + name;
 export const handoverKey = (id: string): string => handoverPrefix + id;
-/** Of the record with which a server gets a key. */
+/** Returns the id of the record with which a server gets a key. */
 export const handoverId = (server: string, key: string): string => `${server}/${key}`;
 
 export interface RingRecord {
@@ -60,10 +60,10 @@ export interface HandoverRecord {
 /** Everything below `encryptionPrefix`, read at one revision. */
 export interface EncryptionRecords {
   readonly ring: RingRecord | undefined;
-  /** Of `ring`, for the next change; 0 if there is none. */
+  /** The next change needs this revision of `ring`. It is 0 if there is no ring. */
   readonly ringRevision: number;
   readonly servers: ReadonlyMap<string, ServerRecord>;
-  /** By `handoverId`. */
+  /** The key is `handoverId`. */
   readonly handovers: ReadonlyMap<string, HandoverRecord>;
 }
 

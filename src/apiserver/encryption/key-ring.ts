@@ -15,7 +15,7 @@ const prefix = "k8s:enc:kubun:v1:";
 /** What the ring has at one time. */
 export interface RingState {
   readonly keys: readonly DataKey[];
-  /** Undefined: values stay as they are, because not all servers can decrypt yet. */
+  /** If `writeKey` is undefined, values stay as they are, because not all servers can decrypt yet. */
   readonly writeKey: string | undefined;
 }
 

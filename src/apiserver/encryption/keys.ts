@@ -188,8 +188,8 @@ export class ClusterKeys {
   }
 
   /**
-   * False: the ring has been changed since it was read. The record of this server is written with it, so a new key is
-   * never taken for a lost one.
+   * Resolves with false if the ring has been changed since it was read. The record of this server is written with it,
+   * so a new key is never taken for a lost one.
    */
   async change(ring: RingRecord, leaderKey: LeaderKey | undefined): Promise<boolean> {
     const { ringRevision: value } = this.#records;
@@ -226,7 +226,7 @@ export class ClusterKeys {
     return { records: this.#records, servers, own };
   }
 
-  /** On the disk before anything depends on it. */
+  /** The new key is on the disk before anything depends on it. */
   #make(): DataKey {
     const made = named(newKey());
     this.#save([...this.#keys, made]);

@@ -46,7 +46,7 @@ export class ResourceTransformers {
     this.#isStrict = rules.some(({ transformers }) => transformers.every(({ prefix }) => prefix.length > 0));
   }
 
-  /** Undefined: values of this key are not encrypted. */
+  /** Returns undefined if values of this key are not encrypted. */
   of(key: string): readonly Transformer[] | undefined {
     for (const [prefix, transformers] of this.#named) if (key.startsWith(prefix)) return transformers;
     return this.#wildcards.length === 0 ? undefined : this.#byWildcard(key);

@@ -45,10 +45,10 @@ const writersMax = 8;
 /** Between two slices with writes, so that clients hardly notice. */
 const pauseMs = 5;
 const triesMax = 5;
-/** So many are named. */
+/** At most this many unreadable values are named. */
 const unreadableMax = 100;
 
-/** Undefined: it was stopped. Rejects when the store fails, or has another leader. */
+/** Resolves with undefined if it was stopped. Rejects when the store fails, or has another leader. */
 export async function rewriteAll(options: RewriteOptions): Promise<RewriteOutcome | undefined> {
   const { world, storage, transformers } = options;
   const totals = { seen: 0, rewritten: 0, unreadable: [] as string[], usedKeys: new Set<string>() };

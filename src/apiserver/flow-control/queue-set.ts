@@ -42,7 +42,7 @@ export class QueueSet<T> {
     return this.#waiting;
   }
 
-  /** False: the flow's queues are full. */
+  /** Returns false if the flow's queues are full. */
   enqueue(item: T, flowHash: number, nowMs: number): boolean {
     this.#advance(nowMs);
     const hand = dealHand(flowHash, this.shape);

@@ -69,7 +69,7 @@ async function isRevoked({ parts }: ResourceRequest, user: UserInfo): Promise<bo
   return publicKey !== undefined && (await parts.isAccepted({ ...user, publicKey })) === false;
 }
 
-/** For users with permission to review one namespace only. */
+/** Answers a review for users with permission to review one namespace only. */
 export async function reviewLocalAccess(request: ResourceRequest): Promise<Response> {
   const { definition, info } = request;
   const review = await decodeKind<LocalSubjectAccessReview>(request.context, definition.type);

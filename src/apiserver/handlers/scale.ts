@@ -29,7 +29,7 @@ import { derivedResponse } from "./response/responses.ts";
 
 const scaleType = "autoscaling/v1.Scale";
 
-/** Only for printing: Scales have no URL of their own. */
+/** The definition serves only for printing: Scales have no URL of their own. */
 const scales = defineResource<Scale & KubeObject>({
   group: "autoscaling",
   version: "v1",
@@ -83,7 +83,7 @@ async function applyScale(request: ResourceRequest): Promise<Response> {
 
 interface Rescaling {
   readonly scale: Scale;
-  /** Undefined: they follow from the change of the replicas. */
+  /** If `managedFields` is undefined, the owners follow from the change of the replicas. */
   readonly managedFields?: KubeObject["metadata"]["managedFields"];
 }
 

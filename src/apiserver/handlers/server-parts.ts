@@ -40,7 +40,7 @@ export interface ServerParts {
   readonly messages: MessageCache;
   readonly metrics: Metrics;
   readonly authorizer: Authorizer;
-  /** Also the authenticator of all bearer tokens: `access.tokens`. */
+  /** `access.tokens` authenticates all bearer tokens. */
   readonly access: Access;
   readonly staticFolders: StaticFolders;
   readonly tokens: ServiceAccountTokens;

@@ -16,7 +16,7 @@ import {
 
 interface UnstoredResource {
   readonly definition: ResourceDefinition;
-  /** For all verbs of the definition. */
+  /** Answers all verbs of the definition. */
   answer(request: ResourceRequest): Promise<Response>;
 }
 

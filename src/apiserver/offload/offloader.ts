@@ -31,7 +31,7 @@ export interface OffloaderOptions {
   readonly eventLoop: Pick<EventLoop, "yield">;
   readonly versions: Versions;
   readonly fieldOwners: FieldOwners;
-  /** Undefined: this thread runs the tasks. */
+  /** If `workerThread` is undefined, this thread runs the tasks. */
   readonly workerThread: TaskRunner | undefined;
   readonly largeBytesMin: number | undefined;
 }

@@ -27,7 +27,9 @@ export interface ResourceReference {
   readonly group: string;
   readonly version: string;
   readonly resource: string;
-  /** For a custom resource: `CustomResource.id`, and its definition if the worker thread does not have it yet. */
+  /**
+   * A custom resource has its `CustomResource.id` here, and its definition if the worker thread does not have it yet.
+   */
   readonly custom?: { readonly id: string; readonly definition?: CustomResourceDefinition };
 }
 

@@ -119,7 +119,7 @@ class WorkerThread implements TaskRunner {
     return true;
   }
 
-  /** Also starts the time limit of the state anew. */
+  /** Enters the state and starts its time limit anew. */
   #enter(state: State): void {
     clearTimeout(this.#timer);
     this.#state = state;

@@ -18,13 +18,13 @@ export interface OutboundRequest {
   /** `host:port` */
   readonly address: string;
   readonly target: Target;
-  /** With its `?`, or empty. */
+  /** The query begins with its `?`, or is empty. */
   readonly query: string;
   readonly method: string;
   /** Can have several entries of one name. */
   readonly headers: HeaderList;
   readonly body: Uint8Array | string | ReadableStream<Uint8Array> | undefined;
-  /** Undefined: without TLS. */
+  /** If `trust` is undefined, the request is sent without TLS. */
   readonly trust: Trust | undefined;
   readonly signal: AbortSignal;
 }

@@ -14,7 +14,7 @@ export interface UpgradeTarget {
   readonly port: number;
   /** The name that the certificate must be valid for. */
   readonly serverName: string;
-  /** Undefined: without TLS. */
+  /** If `tls` is undefined, the connection has no TLS. */
   readonly tls: UpgradeTls | undefined;
   /** The name in error messages, such as `the kubelet`. */
   readonly peer: string;

@@ -9,9 +9,9 @@ import { jsonHeaders, parseAnswer } from "./webhook-client.ts";
 export type SendReview = (server: ReviewServer, review: object, timeouts: ReviewTimeouts) => Promise<unknown>;
 
 export interface ReviewTimeouts {
-  /** For all attempts together. */
+  /** The timeout applies to all attempts together. */
   readonly timeoutMs: number;
-  /** Between the first two attempts. Default 500. */
+  /** The pause lies between the first two attempts. The default is 500. */
   readonly firstPauseMs?: number;
 }
 

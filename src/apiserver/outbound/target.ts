@@ -19,7 +19,7 @@ export interface ServiceReference {
 }
 
 export interface Target {
-  /** For the Host header and error messages: `hook.default.svc:443`. */
+  /** The Host header and error messages use this name: `hook.default.svc:443`. */
   readonly host: string;
   /** The name that the certificate must be valid for. */
   readonly serverName: string;
@@ -48,7 +48,7 @@ export function targetOf({ url, service }: ClientConfig): Target {
   return { host, serverName: hostname.replace(/^\[|\]$/g, ""), path: path === "/" ? "" : path };
 }
 
-/** At least one `host:port`; all are equivalent. Throws an Error when there is none. */
+/** Returns at least one `host:port`; all are equivalent. Throws an Error when there is none. */
 export function addressesOf({ url, service }: ClientConfig, backends: Backends): readonly string[] {
   if (service !== undefined) return serviceAddresses(service, backends);
   const { hostname, port } = new URL(url ?? "");

@@ -48,7 +48,7 @@ export const jsonHeaders = [
   ["content-type", "application/json"],
 ] as const;
 
-/** In Go's format for durations. */
+/** The timeout is written in Go's format for durations. */
 const timeoutQuery = (ms: number): string => `?timeout=${ms < 1000 ? `${ms}ms` : `${ms / 1000}s`}`;
 
 export function parseAnswer({ status, text }: BufferedResponse): unknown {

@@ -6,7 +6,7 @@ import { cloneJson, equalJson, type DeepReadonly } from "#lib/base/index.ts";
 
 type Change = (current: KubeObject) => KubeObject;
 
-/** For `Registry.update`: `change` gets a copy of the present object, which it may change and return. */
+/** Adapts `change` for `Registry.update`. It gets a copy of the present object, which it may change and return. */
 export const onCopy =
   (change: Change) =>
   (current: DeepReadonly<KubeObject>): KubeObject =>

@@ -10,7 +10,8 @@ export interface ObjectKey {
 }
 
 /**
- * For example `/registry/pods/` or `/registry/apps/deployments/`. Several versions of a resource have the same prefix.
+ * Returns a prefix such as `/registry/pods/` or `/registry/apps/deployments/`. Several versions of a resource have the
+ * same prefix.
  */
 export function resourcePrefix(of: ResourceDefinition): string {
   let prefix = prefixes.get(of);

@@ -71,7 +71,7 @@ export interface Preconditions {
 /** A stored object with the storage definition that its bytes follow. `revision` 0: never written (dry run). */
 export interface StoredObject extends Stored {
   readonly definition: ResourceDefinition;
-  /** Of a custom resource that was read: the value in the store, which can have any version. */
+  /** A custom resource that was read keeps the value of the store here, which can have any version. */
   readonly unconverted?: Stored;
 }
 
@@ -88,7 +88,7 @@ export interface Deletion {
 }
 
 export interface DeletedObject extends StoredObject {
-  /** False: the object still exists and has a deletionTimestamp. */
+  /** If `isRemoved` is false, the object still exists and has a deletionTimestamp. */
   readonly isRemoved: boolean;
 }
 
@@ -266,7 +266,7 @@ export class ObjectStore {
     }
   }
 
-  /** False: nothing keeps the object. */
+  /** Returns false if nothing keeps the object. */
   #markDeleted(definition: ResourceDefinition, next: KubeObject, deletion: Deletion, nowMs: number): boolean {
     const { metadata } = next;
     metadata.finalizers = finalizersFor(metadata.finalizers ?? [], deletion.propagation);

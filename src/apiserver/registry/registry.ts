@@ -61,11 +61,11 @@ export interface WriteRequest extends StoreWrite {
   readonly warn: (text: string) => void;
   /** Undefined for writes by the server itself. */
   readonly client: ClientRequest | undefined;
-  /** Of the body. */
+  /** The size of the body. */
   readonly size: { readonly bytes: number };
 }
 
-/** For writes by the server itself. */
+/** Returns the request for writes by the server itself. */
 export function ownWrite(nowMs: number, leaderKey?: LeaderKey): WriteRequest {
   const user = { username: "system:apiserver", groups: ["system:masters"] };
   const manager = "kube-apiserver";
@@ -74,7 +74,7 @@ export function ownWrite(nowMs: number, leaderKey?: LeaderKey): WriteRequest {
 }
 
 export interface UpdateRequest extends WriteRequest {
-  /** Default: that of the object itself. */
+  /** The default is the strategy of the object itself. */
   readonly strategy?: UpdateStrategy;
 }
 
@@ -171,7 +171,7 @@ export class Registry extends ObjectStore {
     return this.replace(definition, key, steps, request);
   }
 
-  /** As `prepareUpdate`, also for large objects. */
+  /** Does the same as `prepareUpdate`, also for large objects. */
   async prepare(
     definition: ResourceDefinition,
     next: KubeObject,

@@ -18,7 +18,7 @@ const none: Definitions = [];
 
 export class Versions {
   readonly #builtIn: Definitions;
-  /** By source, in no order. */
+  /** The key is the source. The entries have no order. */
   readonly #added = new Map<string, Definitions>();
   readonly #byPath = new Map<string, ResourceDefinition>();
   readonly #storage = new Map<string, ResourceDefinition>();
@@ -37,12 +37,12 @@ export class Versions {
     }
   }
 
-  /** In the order of discovery: first the built-in definitions, then the others by group. */
+  /** Returns the definitions in the order of discovery: first the built-in definitions, then the others by group. */
   get all(): Definitions {
     return (this.#all ??= [...this.#groups.values()].flat());
   }
 
-  /** In the order of discovery. */
+  /** Returns the groups in the order of discovery. */
   get groups(): ReadonlyMap<string, Definitions> {
     return this.#groups;
   }
@@ -125,7 +125,7 @@ export class Versions {
     return this.fromStored(definition, decodeStored(stored));
   }
 
-  /** As `decode`, but one object for all readers. */
+  /** Decodes as `decode` does, but all readers get the same object. */
   read(definition: ResourceDefinition, stored: Stored): DeepReadonly<KubeObject> {
     // Conversions do not change their argument.
     return this.fromStored(definition, decodeShared(stored) as KubeObject);

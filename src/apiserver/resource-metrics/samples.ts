@@ -10,11 +10,11 @@ interface Use {
 export interface Sample {
   /** Undefined if the kubelet could not measure. */
   readonly node: Use | undefined;
-  /** By namespace and pod (`podKey`), then by name of the container. */
+  /** The outer key is `podKey` (namespace and pod), and the inner key is the name of the container. */
   readonly pods: ReadonlyMap<string, ReadonlyMap<string, ContainerUse>>;
 }
 
-/** As in the objects of metrics.k8s.io. */
+/** The usage as the objects of metrics.k8s.io have it. */
 export interface Usage {
   readonly atMs: number;
   /** The time over which CPU is averaged. */

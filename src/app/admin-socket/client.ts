@@ -19,7 +19,7 @@ export type AdminAnswer<Name extends keyof AdminMethods> = Awaited<ReturnType<Ad
 
 export interface AdminTarget {
   readonly dataDirectory: string;
-  /** Absent: waits as long as the work takes. */
+  /** If `signal` is absent, the client waits as long as the work takes. */
   readonly signal?: AbortSignal;
 }
 

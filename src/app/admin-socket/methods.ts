@@ -69,7 +69,10 @@ export const adminMethods = {
     await rotateCertificates();
   },
 
-  /** For `agent chaos parts`: an error escapes from a component of the agent's process, which then starts again. */
+  /**
+   * Lets an error escape from a component of the agent's process, which then starts again. `agent chaos parts` calls
+   * it.
+   */
   async injectError({ injectError }: AdministeredNode, { part }: { readonly part: string }) {
     if (!injectError(part)) throw new Error(`no part ${JSON.stringify(part)} runs in the agent's process`);
   },
@@ -141,7 +144,7 @@ export interface ReplicaStatus {
   readonly members: readonly MemberInfo[];
 }
 
-/** From this replica alone, so it also works without a leader. Undefined on workers. */
+/** Reads from this replica alone, so it also works without a leader. The result is undefined on workers. */
 async function replicaStatus({ storage, member }: AdministeredNode): Promise<ReplicaStatus | undefined> {
   if (storage === undefined || member === undefined) return undefined;
   const { clusterId, memberId, term, leader, isRecovering, revision, committedIndex, appliedIndex, configuration } =

@@ -8,7 +8,7 @@ import { failed, ok, type Verdict, warning } from "./finding.ts";
 const nearest = (path: string): string => (existsSync(path) ? path : nearest(dirname(path)));
 const elsewhere = "choose another disk with --data-dir.";
 
-/** By the numbers of statfs(2). */
+/** The keys are the type numbers of statfs(2). */
 const unfitFileSystems: Readonly<Record<number, string>> = {
   0x01_02_19_94: "tmpfs, whose files are lost at a reboot",
   0x69_69: "NFS, which cannot hold the layers of images",

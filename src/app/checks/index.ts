@@ -11,7 +11,10 @@ import { clockDifferenceMsMax } from "./limits.ts";
 import { machineChecks } from "./machine.ts";
 import { checkEndpoints, type Endpoint, peerChecks } from "./peers.ts";
 
-/** Before a start, or while a node runs. `peer`: the node through which this one will join, as `HOST[:PORT]`. */
+/**
+ * Checks the machine before a start, or while a node runs. `peer` is the node through which this one will join, as
+ * `HOST[:PORT]`.
+ */
 export async function checkMachine(given: NodeConfig, peer?: string): Promise<readonly Finding[]> {
   const { dataDirectory } = given;
   const file = readNodeFile(dataPaths(dataDirectory).node);

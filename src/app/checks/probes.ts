@@ -4,7 +4,7 @@ import { familyOf } from "#lib/base/index.ts";
 
 export const answerWithinMs = 2500;
 
-/** Of IP and UDP. */
+/** The sizes include the headers of IP and UDP. */
 const headerBytes = { IPv4: 28, IPv6: 48 } as const;
 /** RFC 863. Hardly any machine serves it. */
 const discardPort = 9;

@@ -17,7 +17,7 @@ import { file } from "./read-flag.ts";
 
 export interface AccessConfig {
   readonly authentication: AuthenticationConfiguration;
-  /** Of the signatures of JWTs. */
+  /** JWTs may be signed with these algorithms. */
   readonly algorithms: readonly string[];
   readonly authorization: AuthorizationConfiguration;
 }
@@ -28,7 +28,7 @@ export function readAccessConfig(flags: FlagValues): AccessConfig {
   return { authentication, algorithms, authorization: readAuthorization(flags) };
 }
 
-/** Of the tokens of ServiceAccounts. */
+/** Returns the issuer of the tokens of ServiceAccounts. */
 export const serviceAccountIssuer = ({ clusterDomain }: Pick<FlagValues, "clusterDomain">): string =>
   `https://kubernetes.default.svc.${clusterDomain}`;
 

@@ -16,17 +16,19 @@ import { ConfigError } from "./config-error.ts";
 import type { NodeConfig } from "./node-config.ts";
 
 export interface Addresses {
-  /** For clients on this machine. */
+  /** Clients on this machine use this address. */
   readonly server: string;
-  /** For pods, in the primary IP family. A loopback address only if there is no other one. */
+  /**
+   * Pods use this address, which is in the primary IP family. It is a loopback address only if there is no other one.
+   */
   readonly advertise: string;
   /** The InternalIPs of the Node: `advertise`, and in a cluster with two families an address of the second one. */
   readonly internal: readonly string[];
-  /** For other nodes. A loopback address when all nodes are on this machine. */
+  /** Other nodes use this address. It is a loopback address when all nodes are on this machine. */
   readonly node: string;
 }
 
-/** Of the cluster, the primary one first. */
+/** Returns the IP families of the cluster, the primary one first. */
 export const clusterFamilies = ({ podCidr }: Pick<NodeConfig, "podCidr">): readonly IpFamily[] =>
   cidrsOf(podCidr).map(({ family }) => family);
 
@@ -58,12 +60,15 @@ export function nodeAddress(config: NodeConfig, families: readonly IpFamily[]): 
   return found.find(isListening) ?? localAddress(config);
 }
 
-/** Without `--bind`, all addresses of the cluster's families. A socket for `::` also accepts IPv4. */
+/**
+ * Returns `--bind`, or else the address that stands for all addresses of the cluster's families. A socket for `::` also
+ * accepts IPv4.
+ */
 export function bindAddress(config: NodeConfig): string {
   return config.bind ?? anyAddress[clusterFamilies(config).includes("IPv6") ? "IPv6" : "IPv4"];
 }
 
-/** For clients on this machine. */
+/** Returns the server's address for clients on this machine. */
 export function localServer(config: NodeConfig): string {
   return `https://${joinHostPort(localAddress(config), config.apiPort)}`;
 }

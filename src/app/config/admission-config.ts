@@ -9,7 +9,7 @@ import { readConfigurationFile } from "./configuration-file.ts";
 interface AdmissionConfiguration {
   readonly plugins: readonly {
     readonly name: string;
-    /** Of a file with the configuration, instead of `configuration`. */
+    /** The path names a file with the configuration, and takes the place of `configuration`. */
     readonly path?: string;
     readonly configuration?: object;
   }[];

@@ -6,7 +6,7 @@ export function clusterPorts({ apiPort, kubeletPort, peerPort, etcdListen }: Nod
   return [apiPort, kubeletPort, peerPort, etcdListen.port];
 }
 
-/** Also while no such server runs: it may only be starting. */
+/** The port is reserved also while no SSH server runs, because one may be starting. */
 const sshPort = 22;
 
 /** What the nodes use a port for. Gateways share those for `HTTP` and `HTTPS` with Ingresses, and get no other one. */

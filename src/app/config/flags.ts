@@ -317,7 +317,7 @@ const joining = {
   },
 } as const satisfies Readonly<Record<string, NodeFlag>>;
 
-/** As `agent up --help` and `agent join --help` group them. */
+/** `agent up --help` and `agent join --help` show the flags in these groups. */
 export const flagGroups = {
   node,
   addresses,
@@ -330,7 +330,7 @@ export const flagGroups = {
   joining,
 };
 
-/** By the name that the value has in `NodeConfig`. */
+/** The key is the name that the value has in `NodeConfig`. */
 export const nodeFlags = {
   ...node,
   ...addresses,

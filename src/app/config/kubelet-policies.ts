@@ -18,7 +18,7 @@ import { shutdownPeriods } from "./pod-flags.ts";
 export interface KubeletPolicies {
   readonly eviction: EvictionPolicy;
   readonly imageGarbageCollection: ImagePolicy;
-  /** Undefined: the kubelet's default. */
+  /** If `podPidsLimit` is undefined, the kubelet's default applies. */
   readonly podPidsLimit: number | undefined;
   readonly restartDelayMsMax: number;
   readonly manifestDirectory: string | undefined;

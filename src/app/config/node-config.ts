@@ -5,11 +5,11 @@ import type { FlagValues } from "./flags.ts";
 import type { ContainerLogLimits, KubeletPolicies } from "./kubelet-policies.ts";
 
 export interface NodeConfig extends FlagValues {
-  /** Absent: the store is embedded. */
+  /** If `datastore` is absent, the store is embedded. */
   readonly datastore?: DatastoreConfig;
-  /** Absent: this is the first node of a cluster, or a restart. */
+  /** If `join` is absent, this is the first node of a cluster, or a restart. */
   readonly join?: JoinConfig;
-  /** Absent: one scheduler with upstream's defaults. */
+  /** If `scheduler` is absent, one scheduler runs with upstream's defaults. */
   readonly scheduler?: SchedulerConfiguration;
   readonly s3: S3Settings;
   readonly kubelet: KubeletPolicies;

@@ -16,7 +16,7 @@ export interface NodeFile {
   readonly runtime: string;
   readonly dnsAddress: string;
   readonly apiPort: number;
-  /** Of the HTTP proxy, for the addresses that commands print. Absent: 443. */
+  /** Commands print addresses with this port of the HTTP proxy. The default is 443. */
   readonly httpsPort?: number | undefined;
   /** Whether the node makes network devices and rules on its machine. */
   readonly dataplane: boolean;

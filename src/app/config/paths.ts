@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 
 export interface DataPaths {
   readonly root: string;
-  /** Of the administrator. Commands with `--data-dir` use it. */
+  /** The kubeconfig of the administrator. Commands with `--data-dir` use it. */
   readonly kubeconfig: string;
   readonly pki: string;
   /** The keys with which the store is encrypted. Not in `pki`, because backups contain that. */
@@ -18,11 +18,11 @@ export interface DataPaths {
   readonly history: string;
   /** Programs and keys for the providers of NodePools, and the data of local machines. */
   readonly providers: string;
-  /** Of servers, unless `--audit-log-path` names another file. */
+  /** Servers write this file, unless `--audit-log-path` names another one. */
   readonly auditLog: string;
   /** For the processes of this node, see processes/api-access.ts. */
   readonly apiSocket: string;
-  /** For the metrics of the HTTP proxy. */
+  /** The HTTP proxy serves its metrics on this socket. */
   readonly ingressSocket: string;
   /** The state and the programs of an upgrade that is under way. */
   readonly upgrade: string;

@@ -34,7 +34,7 @@ export const podFlags = {
 
 const criticalPriority = 2_000_000_000;
 
-/** Empty: a shutdown does not wait. */
+/** An empty result means that a shutdown does not wait. */
 export function shutdownPeriods(values: {
   readonly shutdownPeriodMs: number;
   readonly criticalShutdownPeriodMs: number;

@@ -48,7 +48,7 @@ export const dnsName: Read<string> = (value, flag) => {
   throw new ConfigError(`${flag} ${JSON.stringify(name)} is not a DNS name (a-z, 0-9, '-' and '.')`);
 };
 
-/** In its canonical form. */
+/** Returns the address in its canonical form. */
 export const ip: Read<string> = (value, flag) => {
   const address = canonicalIp(value);
   if (address !== undefined) return address;
@@ -101,7 +101,7 @@ export function cidrOfEachFamily(ipv6Prefixes: readonly [number, number]): Read<
   };
 }
 
-/** Of IPv4 or IPv6. */
+/** Reads CIDRs of IPv4 or IPv6. */
 export function cidrs(texts: readonly string[], flag: string): readonly Cidr[] {
   return texts.map((text) => {
     const range = parseCidr(text);

@@ -54,7 +54,7 @@ const registriesKind = configurationKind<RegistriesFile>({
   }),
 });
 
-/** Also reads the certificates that the file names. Throws ConfigError. */
+/** Reads the file, and the certificates that it names. Throws ConfigError. */
 export function readRegistries(values: Pick<FlagValues, "registriesFile" | "usesOnlyMirrors">): Registries {
   const { registriesFile, usesOnlyMirrors } = values;
   const path = registriesFile ?? defaultPath;

@@ -8,7 +8,7 @@ export const kubunVersion = typeof KUBUN_VERSION === "string" ? KUBUN_VERSION : 
 export const gitCommit = typeof KUBUN_COMMIT === "string" ? KUBUN_COMMIT : "unknown";
 /** The Kubernetes release whose API is served, with our version as build metadata (semver §10). */
 export const kubernetesVersion = `${kubernetesTag}+kubun.${kubunVersion}`;
-/** As Go and Kubernetes name it. */
+/** The name is the one that Go and Kubernetes use. */
 export const architecture = process.arch === "x64" ? "amd64" : process.arch;
 /** The name in front becomes the field manager of the writes, so it is that of the upstream component. */
 export const userAgentOf = (program: string): string => `${program}/${kubunVersion} (linux/${architecture})`;

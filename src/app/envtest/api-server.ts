@@ -43,7 +43,7 @@ const otherFlags = new Set(
   ].flatMap((line) => line.split(" ")),
 );
 
-/** As upstream. */
+/** Upstream has the same default. */
 const defaultTolerationSeconds = 300;
 
 /** Resolves when clients can connect. Throws ConfigError. */

@@ -1,6 +1,6 @@
 /** The command line of a Go program. */
 
-/** By the name without dashes, the values in order. */
+/** The key is the name without dashes. The values keep their order. */
 export type Flags = ReadonlyMap<string, readonly string[]>;
 
 /** Reads `--name=value`, `--name value`, and `--name`, which means `true`. */

@@ -23,7 +23,7 @@ export interface InstallRequest {
   /** A node of the cluster to join. */
   readonly peer?: string | undefined;
   readonly token?: string | undefined;
-  /** Default: where it is installed, else /usr/local/bin. */
+  /** The default is the folder where the program is installed, or else /usr/local/bin. */
   readonly binDirectory?: string | undefined;
 }
 

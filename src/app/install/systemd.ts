@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { ConfigError } from "../config/config-error.ts";
 import { unitName } from "./unit.ts";
 
-/** As sd_booted(3) decides it. */
+/** The check is that of sd_booted(3). */
 export const hasSystemd = (): boolean => existsSync("/run/systemd/system");
 
 export async function systemctl(...words: readonly string[]): Promise<void> {

@@ -6,7 +6,7 @@ import { isAnswered } from "./challenge-check.ts";
 const hostname = "127.0.0.1";
 const right = { host: "a.test", token: "token", thumbprint: "print" };
 
-/** For the right question, and for three that differ from it. */
+/** Returns the answers for the right question, and for three that differ from it. */
 const answersAt = (port: number, type: "http-01" | "tls-alpn-01") =>
   Promise.all(
     [{}, { host: "b.test" }, { token: "other" }, { thumbprint: "other" }].map((change) =>

@@ -13,7 +13,10 @@ const requestMsMax = 30_000;
 
 export interface OwnNode extends IngressPorts {
   readonly name: string;
-  /** For clients on this machine. With a loopback address as `--bind`, the ports are not open at the InternalIP. */
+  /**
+   * Clients on this machine use this address. With a loopback address as `--bind`, the ports are not open at the
+   * InternalIP.
+   */
   readonly address: string;
 }
 

@@ -50,8 +50,8 @@ export async function restoreNode(
 }
 
 /**
- * For a new cluster on this machine. A node with its old name keeps its range of pod addresses; another one gets a new
- * range.
+ * Returns the node file for a new cluster on this machine. A node with its old name keeps its range of pod addresses;
+ * another one gets a new range.
  */
 export function restoredNodeFile(before: NodeFile, { clusterId, memberId }: Identity, nodeName: string): NodeFile {
   const { format, podCidr, serviceCidr, runtime, dnsAddress, apiPort, dataplane, server, nodePodCidr, cluster } =

@@ -34,7 +34,7 @@ export function describeOwner(owner: PortOwner | undefined): string {
 
 const stateListen = "0A";
 
-/** Of the text of /proc/net/tcp: `sl local_address rem_address st tx:rx tr:when retrnsmt uid timeout inode …`. */
+/** Parses the text of /proc/net/tcp: `sl local_address rem_address st tx:rx tr:when retrnsmt uid timeout inode …`. */
 export function listeningInodes(text: string, port: number): readonly string[] {
   const suffix = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
   return text

@@ -40,7 +40,7 @@ export function localClient(
   });
 }
 
-/** By its status. A Node that cannot be read counts as one that is not ready. */
+/** Judges a Node by its status. A Node that cannot be read counts as one that is not ready. */
 export async function nodeState(apiServer: Pick<ApiServer, "handle">, name: string): Promise<NodeState> {
   const request = new Request(`https://kubernetes.default.svc/api/v1/nodes/${encodeURIComponent(name)}`);
   const response = await apiServer.handle(request, administrator);

@@ -1,6 +1,9 @@
 /** What a program on trial and the program that watches it agree on. They are of different versions: do not change it. */
 
-/** In the environment of the program on trial: the pid of its parent. Its own children inherit it, without effect. */
+/**
+ * This variable in the environment of the program on trial holds the pid of its parent. Its own children inherit it,
+ * without effect.
+ */
 export const trialVariable = "KUBUN_TRIAL";
 
 /** The exit code with which a program on trial says that it shall be installed. Any other end rejects it. */

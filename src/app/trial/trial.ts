@@ -10,7 +10,7 @@ import { provenExitCode, trialVariable } from "./trial-protocol.ts";
 
 export interface TrialOptions {
   readonly world: Pick<World, "clock" | "log">;
-  /** With the state that names the program; see state.ts. */
+  /** The folder holds the state that names the program; see state.ts. */
   readonly folder: string;
   /** The arguments of the program. */
   readonly words: readonly string[];

@@ -15,7 +15,7 @@ export interface ApiForwarderOptions {
 
 const connectTimeoutMs = 1_000;
 const checkMs = 2_000;
-/** After so many failed checks in a row, a server counts as unreachable. */
+/** After this many failed checks in a row, a server counts as unreachable. */
 const failuresMax = 2;
 
 interface Upstream {

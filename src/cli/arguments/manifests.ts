@@ -7,7 +7,7 @@ import type { Io } from "../terminal/io.ts";
 
 export interface ManifestOptions {
   readonly filename: readonly string[];
-  /** Also reads subfolders. */
+  /** Subfolders are read, too. */
   readonly recursive?: boolean;
 }
 

@@ -7,7 +7,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
 export interface ReleaseOptions {
-  /** Of the program, or of SHA256SUMS. */
+  /** The checksum is that of the program, or of SHA256SUMS. */
   readonly sha256?: string | undefined;
   /** Of a folder, only the programs for these processors are taken. Undefined: all. */
   readonly architectures: ReadonlySet<string> | undefined;

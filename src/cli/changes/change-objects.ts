@@ -17,9 +17,9 @@ export interface ChangeOptions extends ConnectionOptions, Selection {
 }
 
 export interface Change {
-  /** Absent: the object is as it should be. */
+  /** If `patch` is absent, the object is as it should be. */
   readonly patch?: unknown;
-  /** Default: merge. */
+  /** The default is a merge patch. */
   readonly type?: Exclude<PatchType, "apply">;
   /** The patch holds only for the version that was read, for example because it replaces a list. */
   readonly needsSameVersion?: boolean;

@@ -5,7 +5,7 @@ import type { Change } from "./change-objects.ts";
 
 export interface TaintChanges {
   readonly added: readonly Taint[];
-  /** Without an effect: all taints with this key. */
+  /** An entry without an effect removes all taints with its key. */
   readonly removed: readonly Partial<Taint>[];
 }
 

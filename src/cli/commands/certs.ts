@@ -72,7 +72,7 @@ interface CertificateView {
   readonly issued: string;
   readonly ends: string;
   readonly daysLeft: number;
-  /** When the node renews it. */
+  /** The time at which the node renews the certificate. */
   readonly renewal: string;
 }
 

@@ -47,7 +47,10 @@ async function writeVersions(io: Io, folder: string, options: ApplyOptions): Pro
   }
 }
 
-/** Without the copy of the manifest. The values of a Secret tell only whether they differ from those of `other`. */
+/**
+ * Returns the object without the copy of the manifest. The values of a Secret tell only whether they differ from those
+ * of `other`.
+ */
 function comparable(object: KubeObject, other: KubeObject | undefined, side: "before" | "after"): KubeObject {
   const { annotations: { [lastApplied]: _, ...annotations } = {}, ...rest } = object.metadata;
   const metadata = Object.keys(annotations).length > 0 ? { annotations, ...rest } : rest;

@@ -125,7 +125,7 @@ function defaultFolder({ dataDir }: SnapshotOptions): string {
   return dataPaths(findDataDirectory({ dataDir })).backups;
 }
 
-/** In a folder, the name of the file contains the time. */
+/** If the target is a folder, the name of the file contains the time. */
 function fileOf(target: string): string {
   const path = resolve(target);
   const isFolder = target.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);

@@ -20,10 +20,10 @@ export interface TopOptions extends ConnectionOptions {
 /** Time in ms since 1970, cores, bytes. */
 type Point = readonly [number, number, number];
 
-/** By the name of a node, or by `namespace/name`. */
+/** The key is the name of a node, or `namespace/name`. */
 type Usages = Map<string, readonly Point[]>;
 
-/** Undefined: nodes. Otherwise pods: of this namespace, or of all if it is empty. */
+/** Undefined selects nodes. A string selects the pods of this namespace, or of all if it is empty. */
 type Scope = string | undefined;
 
 const chartColumns = 20;

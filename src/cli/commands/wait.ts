@@ -21,7 +21,7 @@ export type Goal =
   | { readonly type: "field"; readonly path: FieldPath; readonly value?: string };
 
 const defaultTimeout = "30s";
-/** As in kubectl, a negative timeout means a week. */
+/** A negative timeout means a week, as it does in kubectl. */
 const weekMs = 7 * 24 * 3_600_000;
 
 export async function wait(io: Io, words: readonly string[], options: WaitOptions): Promise<void> {

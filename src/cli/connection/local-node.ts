@@ -20,7 +20,7 @@ export function findDataDirectory({ dataDir, kubeconfig }: LocalNodeOptions): st
   return hasNode(usual) ? usual : (onlyRunningNode() ?? usual);
 }
 
-/** For commands that ask both a node and its cluster: `--data-dir` chooses the kubeconfig, too. */
+/** Finds the node for commands that ask both a node and its cluster. `--data-dir` chooses the kubeconfig, too. */
 export function locateNode<Options extends LocalNodeOptions>(options: Options) {
   const dataDirectory = findDataDirectory(options);
   const isImplied = options.dataDir !== undefined && options.kubeconfig === undefined;

@@ -15,7 +15,7 @@ export interface LocalServerOptions {
   /** `https://host:port` of the API server. */
   readonly server: string;
   readonly credentials: HttpsTransportOptions;
-  /** 0: a free one. */
+  /** With 0, the kernel chooses a free port. */
   readonly port: number;
   /** Called when a link is used for the second time. */
   readonly onReuse: () => void;

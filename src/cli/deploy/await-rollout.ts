@@ -13,7 +13,7 @@ import { withProgress } from "../terminal/progress.ts";
 
 export interface RolloutOutcome {
   readonly isDone: boolean;
-  /** After a failure, only those of earlier versions. */
+  /** After a failure, only the pods of earlier versions count. */
   readonly readyPods: number;
   /** Can be empty after the time limit. */
   readonly problems: readonly Problem[];

@@ -13,7 +13,7 @@ export interface HttpsTarget {
   readonly address: string;
   readonly port: number;
   readonly host: string;
-  /** Absent: the authorities that this machine trusts. */
+  /** If `ca` is absent, the authorities that this machine trusts apply. */
   readonly ca?: string | undefined;
 }
 

@@ -206,7 +206,7 @@ function genericValue(value: unknown): Value | undefined {
   return fields(...value.map((item, index): Line => [String(index + 1), genericValue(item)]));
 }
 
-/** By kind. `describeGeneric` is used for all other kinds. */
+/** The key is the kind. `describeGeneric` is used for all other kinds. */
 export const describers: Readonly<Record<string, Describer<never>>> = {
   ConfigMap: describeConfigMap,
   Deployment: describeDeployment,

@@ -6,9 +6,9 @@ import { resources } from "#api/index.ts";
 type Key = keyof ClusterState;
 
 export interface StateRequest {
-  /** Absent: all namespaces. */
+  /** If `namespace` is absent, all namespaces are included. */
   readonly namespace?: string | undefined;
-  /** Default: all. */
+  /** By default all keys are read. */
   readonly keys?: readonly Key[];
   readonly signal: AbortSignal;
 }

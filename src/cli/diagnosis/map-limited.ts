@@ -1,4 +1,4 @@
-/** Like `Promise.all` of `items.map(work)`, with at most `atOnce` calls at a time. */
+/** Does the same as `Promise.all` of `items.map(work)`, with at most `atOnce` calls at a time. */
 export async function mapLimited<T, R>(
   items: readonly T[],
   atOnce: number,

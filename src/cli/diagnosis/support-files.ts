@@ -55,7 +55,7 @@ const systemFiles = [
 
 type Read = () => string | Promise<string>;
 
-/** By their names in the archive. */
+/** The keys are the names of the files in the archive. */
 export function machineSources(dataDirectory: string): Record<string, Read> {
   const paths = [
     ...systemFiles.map((name) => [name.replace("/", "-"), `/proc/${name}`] as const),

@@ -2,7 +2,7 @@
 import { oneLine } from "./text.ts";
 
 export interface TableOptions {
-  /** Default: true. */
+  /** The default is true. */
   readonly showHead?: boolean;
   /** Printed before every line. */
   readonly indent?: string;

@@ -2,7 +2,7 @@
 import { Help, type HelpConfiguration } from "commander";
 
 const flagColumnsMax = 30;
-/** Before a flag, and between a flag and its description. */
+/** The gap stands before a flag, and between a flag and its description. */
 const gap = "  ";
 
 export const helpLayout: HelpConfiguration = {

@@ -3,7 +3,7 @@ import { flagGroups, type NodeFlag } from "#app/config/index.ts";
 import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
 
-/** In the order of `agent --help`. */
+/** `agent --help` lists the commands in this order. */
 export const nodeCommands = [
   defineUp,
   defineJoin,

@@ -2,7 +2,7 @@
 import type { Io } from "../terminal/io.ts";
 import type { AgentCommand } from "./command.ts";
 
-/** In the order of `agent --help`. */
+/** `agent --help` lists the commands in this order. */
 export const toolCommands = [defineHello, defineBench, defineSim, defineChaos, defineCompletion, defineVersion];
 
 function defineHello(program: AgentCommand, io: Io): void {

@@ -7,7 +7,7 @@ import { isUnderWay, readUpgrade } from "#cluster/upgrade/index.ts";
 import { nodeKey, putNode, readNodes, serverAddresses, type ServerList } from "#store/cluster/index.ts";
 import { callingNode, type ClusterCall, conflict, deleteKey, findNodeRecord, readJson } from "./cluster-call.ts";
 
-/** For workers, which keep a list of the servers. */
+/** Lists the servers for workers, which keep a list of the servers. */
 export async function listServers(call: ClusterCall): Promise<Response> {
   const records = await readNodes(call.storage, true);
   const caller = records.find(({ name }) => name === callingNode(call));

@@ -25,7 +25,7 @@ import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound, read
 export interface UpgradeStatus {
   /** The last one. */
   readonly upgrade?: Upgrade | undefined;
-  /** In the order of an upgrade. */
+  /** The nodes are in the order in which they are upgraded. */
   readonly nodes: readonly ObservedNode[];
 }
 

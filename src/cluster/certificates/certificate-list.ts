@@ -14,7 +14,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import { type CertificateWarning, certificateWarnings } from "./certificate-warnings.ts";
 
 export interface CertificateList {
-  /** Of all nodes that are in the cluster. */
+  /** The list has all nodes that are in the cluster. */
   readonly nodes: readonly NodeCertificates[];
   readonly replacements: readonly RotationStatus[];
   readonly warnings: readonly CertificateWarning[];

@@ -15,7 +15,7 @@ export const isNameOfApi = (name: string): boolean =>
 const isOfService = (address: string, serviceCidrs: readonly Cidr[]): boolean =>
   serviceCidrs.some((range) => cidrHas(range, withoutMapping(canonicalIp(address) ?? "")));
 
-/** For certificates by CertificateSigningRequest. Returns the certificate, or throws. */
+/** Checks a certificate that a CertificateSigningRequest asked for. Returns the certificate, or throws. */
 export function refuseNamesOfApi(certificate: string, serviceCidrs: readonly Cidr[]): string {
   for (const value of describeCertificate(certificate, "").names) {
     if (isNameOfApi(value) || isOfService(value, serviceCidrs)) {
@@ -30,7 +30,10 @@ export interface ServingNames {
   readonly ipAddresses: readonly string[];
 }
 
-/** Without the address of a Service or of another node. API servers check the name only, so such a worker works. */
+/**
+ * Returns the names without the address of a Service or of another node. API servers check the name only, so such a
+ * worker works.
+ */
 export function servingNames(
   { name, address }: Pick<NodeRecord, "name" | "address">,
   { nodes, serviceCidrs }: { readonly nodes: readonly NodeRecord[]; readonly serviceCidrs: readonly Cidr[] },

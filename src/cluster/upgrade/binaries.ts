@@ -63,7 +63,7 @@ async function sync(path: string): Promise<void> {
   await file.sync();
 }
 
-/** By `e_machine` of the ELF header. */
+/** The key is `e_machine` of the ELF header. */
 const machines: Readonly<Record<number, string>> = { 62: "amd64", 183: "arm64" };
 
 /** Undefined if the file is no Linux program for a processor that kubun supports. */

@@ -45,7 +45,7 @@ export interface FollowerOptions {
 
 /** Also when the file was replaced since the start. */
 const runningProgram = "/proc/self/exe";
-/** Of `runningProgram`. A node that is left out of an upgrade hears of it again and again. */
+/** The checksum of `runningProgram` is kept. A node that is left out of an upgrade hears of it again and again. */
 let knownSha256: string | undefined;
 const retryMs = 250;
 const requestMsMax = 5_000;
@@ -116,7 +116,7 @@ export class Follower {
       if (!(await this.#prepare(instruction, state))) return retryMs;
       this.#save({ ...state, isPrepared: true });
     } catch (error) {
-      // In memory first: the problem may be a full disk.
+      // The state changes in memory first, because the problem may be a full disk.
       this.#state = withProblem(state, instruction.wants, errorMessage(error));
       this.#save(this.#state);
     }

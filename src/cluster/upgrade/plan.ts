@@ -63,9 +63,9 @@ function planPreparation(upgrade: Upgrade, nodes: readonly UpgradeNode[], waited
 }
 
 interface Waiting {
-  /** Of the first node that is not healthy. */
+  /** The trouble is that of the first node that is not healthy. */
   readonly trouble: string | undefined;
-  /** Since the last progress. */
+  /** The time runs since the last progress. */
   readonly waitedMs: number;
 }
 

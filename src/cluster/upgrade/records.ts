@@ -7,9 +7,9 @@ export const upgradeKey = "/kubun/upgrade/current";
 export const reportRange = { key: "/kubun/upgrade/nodes/", rangeEnd: "/kubun/upgrade/nodes0" } as const;
 
 export interface Binary {
-  /** As Go names it: `amd64`, `arm64`. */
+  /** The name is Go's: `amd64`, `arm64`. */
   readonly architecture: string;
-  /** In hexadecimal. */
+  /** The checksum is in hexadecimal. */
   readonly sha256: string;
   readonly sizeBytes: number;
 }
@@ -53,9 +53,9 @@ export interface Upgrade extends UpgradeRequest {
 }
 
 export interface NodeReport {
-  /** Of the upgrade. */
+  /** The id of the upgrade. */
   readonly id: string;
-  /** Of the running program, for people. */
+  /** The version of the running program is only shown to people. */
   readonly version: string;
   /** `both`: the node ran the new program before the upgrade. */
   readonly runs: Side | "both";
@@ -77,7 +77,7 @@ export interface Instruction {
   readonly action: "wait" | "try" | "keep";
   /** After this time, a program on trial is stopped. */
   readonly trialMs: number;
-  /** When to ask again. */
+  /** The node asks again after this time. */
   readonly againMs: number;
 }
 

@@ -29,7 +29,7 @@ const finalizer = "kubun.dev/machines";
 const periodMs = 10_000;
 /** The pods of one scale-up arrive one after the other. They share one plan. */
 const settleMs = 500;
-/** So many pods of one plan get an Event. */
+/** At most this many pods of one plan get an Event. */
 const podEventsMax = 20;
 
 export class NodeAutoscaler {

@@ -16,7 +16,7 @@ import type { ScalingFacts } from "./facts.ts";
 export interface ClusterViewOptions {
   readonly client: Client;
   readonly world: World;
-  /** Of the scheduler. */
+  /** The profiles of the scheduler. */
   readonly profiles?: readonly Profile[] | undefined;
 }
 

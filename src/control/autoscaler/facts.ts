@@ -25,7 +25,7 @@ export interface ScalingFacts {
 
 export interface Outcome {
   readonly verb: "create" | "delete";
-  /** Absent: the provider reports success. */
+  /** If `error` is absent, the provider reports success. */
   readonly error?: string;
 }
 

@@ -31,7 +31,7 @@ const deleteRetryMs = 30_000;
 
 export class ProviderCalls {
   readonly #options: ProviderCallsOptions;
-  /** By the name of the machine. */
+  /** The key is the name of the machine. */
   readonly #calls = new Map<string, Call>();
 
   constructor(options: ProviderCallsOptions) {

@@ -23,7 +23,7 @@ export interface ScaleDown {
 const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 const scaleDownDisabled = "cluster-autoscaler.kubernetes.io/scale-down-disabled";
 const drainSecondsMax = 600;
-/** After so many nodes whose pods fit nowhere else, the fuller ones are not tried. */
+/** After this many nodes whose pods fit nowhere else, the fuller ones are not tried. */
 const misfitsMax = 30;
 
 interface Candidate extends PoolMachine {
@@ -88,7 +88,7 @@ function nextStep(
 const isCooling = ({ spec, status }: NodePool, nowMs: number): boolean =>
   secondsSince(status?.lastScaleUpTime, nowMs) < spec.scaleDown.cooldownSeconds;
 
-/** Undefined: the node may go if its pods fit elsewhere. */
+/** Returns undefined if the node may go, provided that its pods fit elsewhere. */
 function ruleAgainst(candidate: Candidate, poolSize: number, facts: ScalingFacts): string | undefined {
   const { pool, machine, node, pods, percent } = candidate;
   const { min, max } = limitsOf(pool);

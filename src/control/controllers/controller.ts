@@ -25,7 +25,7 @@ export interface PolicyRule {
   readonly resourceNames?: readonly string[];
 }
 
-/** For controllers that record events. */
+/** Controllers that record events need this permission. */
 export const eventPermission: PolicyRule = {
   apiGroups: ["", "events.k8s.io"],
   resources: ["events"],
@@ -130,19 +130,19 @@ export interface ControllerOptions {
   readonly rootCa: string;
   /** The `kid` of new ServiceAccount tokens. Tokens in Secrets that have another one are replaced. */
   readonly tokenKeyId?: string;
-  /** Absent: no CertificateSigningRequest is signed. */
+  /** If `certificateSigner` is absent, no CertificateSigningRequest is signed. */
   readonly certificateSigner?: CertificateSigner;
   /** Nodes' pod ranges are taken from it: `10.42.0.0/16`, or one range of each IP family with a comma. */
   readonly clusterCidr: string;
   /** The cluster IP of DNS. Absent: the cluster has no DNS of its own. */
   readonly dnsAddress?: string;
-  /** Absent: Services of type LoadBalancer are left to other programs. */
+  /** If `loadBalancer` is absent, Services of type LoadBalancer are left to other programs. */
   readonly loadBalancer?: LoadBalancerOptions;
-  /** Absent: the nodes serve no Ingresses and no Gateways. */
+  /** If `ingress` is absent, the nodes serve no Ingresses and no Gateways. */
   readonly ingress?: IngressOptions;
   /** The cluster has the VolumeSnapshot API and its controllers. */
   readonly volumeSnapshots?: boolean;
-  /** Absent: hosts of Ingresses get no certificates. */
+  /** If `hostCertificates` is absent, hosts of Ingresses get no certificates. */
   readonly hostCertificates?: HostCertificateIssuer;
   /** The parts that `--disable` leaves out, for Events about objects that wait for them. */
   readonly disabledParts?: ReadonlySet<string>;
@@ -151,7 +151,7 @@ export interface ControllerOptions {
    * `leaseDurationSeconds`.
    */
   readonly nodeMonitorGraceMs?: number;
-  /** Absent: the silence of a node alone decides whether its pods are evicted. */
+  /** If `probeNodes` is absent, the silence of a node alone decides whether its pods are evicted. */
   readonly probeNodes?: ProbeNodes;
   /** Finished pods kept before the oldest are deleted; upstream's default 12500. 0: keep all. */
   readonly terminatedPodThreshold?: number;
@@ -217,7 +217,7 @@ export function watch<T extends KubeObject>(informer: Informer<T>, keysOf: (obje
   });
 }
 
-/** For watches that depend on what has changed. */
+/** Controllers use this function for watches that depend on what has changed. */
 export function watchChanges<T extends KubeObject>(
   informer: Informer<T>,
   onChange: (change: InformerChange<T>, enqueue: (key: string) => void) => void,

@@ -19,7 +19,7 @@ export interface StartControllersOptions {
   readonly world: World;
   readonly options: ControllerOptions;
   readonly controllers: readonly ControllerDescriptor[];
-  /** Default: an error that escapes from a controller is left to the runtime. */
+  /** By default, an error that escapes from a controller is left to the runtime. */
   readonly keepRunning?: KeepRunning;
 }
 

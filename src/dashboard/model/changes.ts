@@ -60,7 +60,7 @@ function ofControllerRevision({ revision = 0, data }: ControllerRevision) {
   return { number: revision, template, rollback: { type: "strategic", body: data } satisfies Patch };
 }
 
-/** As `kubectl create job --from=cronjob/NAME`. */
+/** Makes the same Job as `kubectl create job --from=cronjob/NAME`. */
 export function manualJob({ metadata, spec }: CronJob): Job {
   const { name = "", namespace, uid = "" } = metadata;
   const { labels, annotations } = spec?.jobTemplate.metadata ?? {};

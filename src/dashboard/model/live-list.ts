@@ -43,7 +43,7 @@ export class LiveList<T extends KubeObject> {
   readonly #publish: (state: ListState<T>) => void;
   readonly #stopped = new AbortController();
   #objects = new Map<string, T>();
-  /** Undefined: the list must be read. */
+  /** If `#resourceVersion` is undefined, the list must be read. */
   #resourceVersion: string | undefined;
   #isComplete = false;
   #error: unknown;

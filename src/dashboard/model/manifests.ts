@@ -2,7 +2,7 @@
 import { type Document, isMap, isNode, isScalar, parseAllDocuments, stringify } from "yaml";
 import type { Path } from "./schema.ts";
 
-/** As Kubernetes, whose parser reads `yes` and `no` as booleans. Timestamps stay strings. */
+/** The parser reads `yes` and `no` as booleans, as that of Kubernetes does. Timestamps stay strings. */
 const dialect = {
   version: "1.1",
   customTags: (tags) =>

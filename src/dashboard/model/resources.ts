@@ -33,12 +33,12 @@ export const known = {
   networkPolicies: v1<NetworkPolicy>("networking.k8s.io", "NetworkPolicy", "networkpolicies"),
 } as const;
 
-/** As kubectl names it: `pods`, `deployments.apps`. */
+/** Returns the name that kubectl uses: `pods`, `deployments.apps`. */
 export const resourceName = ({ plural, group }: Resource): string => (group === "" ? plural : `${plural}.${group}`);
 
 export interface KindName {
   readonly kind?: string | undefined;
-  /** Absent: the first resource of this kind. */
+  /** If `apiVersion` is absent, the first resource of this kind is meant. */
   readonly apiVersion?: string | undefined;
 }
 

@@ -21,7 +21,7 @@ export type Place = { readonly page: PageName } | { readonly page: "list"; reado
 
 /** What stays the same from page to page. */
 export interface Scope {
-  /** Empty: all namespaces. */
+  /** An empty string selects all namespaces. */
   readonly namespace: string;
   /** RFC 3339. Empty: the present. */
   readonly at: string;

@@ -87,7 +87,7 @@ function hasType(value: unknown, type: string): boolean {
 }
 
 export interface Cursor {
-  /** Of the mapping that the cursor is in. All indexes are 0. */
+  /** The path leads to the mapping that the cursor is in. All indexes are 0. */
   readonly path: Path;
   /** Set if the cursor is in the value of this field. */
   readonly field?: string;

@@ -10,7 +10,7 @@ export interface PodGroup {
   readonly kind: string;
   readonly namespace: string;
   readonly name: string;
-  /** At least one. */
+  /** A group has at least one pod. */
   readonly pods: readonly Pod[];
 }
 
@@ -30,7 +30,7 @@ export function podGroups(pods: readonly Pod[]): readonly PodGroup[] {
 
 export interface Box {
   readonly id: string;
-  /** 0: hosts, 1: Services, 2: workloads. */
+  /** Column 0 has hosts, column 1 Services, and column 2 workloads. */
   readonly column: 0 | 1 | 2;
   readonly object: { readonly kind: string; readonly namespace: string; readonly name: string };
   readonly title: string;

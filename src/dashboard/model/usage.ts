@@ -10,7 +10,7 @@ export interface Amounts {
   readonly bytes: number;
 }
 
-/** As kubelets answer at `/stats/history`. */
+/** Kubelets send points of this shape at `/stats/history`. */
 export type Point = readonly [timeMs: number, cores: number, bytes: number];
 
 export function sumOf(all: Iterable<Amounts | undefined>): Amounts {
@@ -39,7 +39,7 @@ export interface Measurement extends Amounts {
   readonly timeMs: number;
 }
 
-/** By `namespace/name`, or by the name of a node. */
+/** The result is keyed by `namespace/name`, or by the name of a node. */
 export function measurementsOf(items: readonly (NodeMetrics | PodMetrics)[]): ReadonlyMap<string, Measurement> {
   return new Map(
     items.map((each) => {

@@ -7,7 +7,7 @@ export interface Application {
   readonly name: string;
   readonly replicas: number;
   readonly podSpec: PodSpec;
-  /** Also create a Service and a disruption budget. */
+  /** If `isServed` is true, the application also gets a Service and a disruption budget. */
   readonly isServed: boolean;
 }
 

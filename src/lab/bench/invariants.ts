@@ -329,7 +329,7 @@ function* checkPodAffinity(cluster: Cluster): Iterable<string> {
   }
 }
 
-/** Only valid if no pods of the constraint were deleted: the scheduler does not move pods afterwards. */
+/** The check is valid only if no pods of the constraint were deleted: the scheduler does not move pods afterwards. */
 function* checkTopologySpread(cluster: Cluster): Iterable<string> {
   const seen = new Set<string>();
   const matches = new MatchCounts(cluster);

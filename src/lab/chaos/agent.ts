@@ -13,7 +13,7 @@ export interface AgentOptions<Place extends Machine> {
   readonly directory: string;
   /** Further flags. Default: the store and the control plane are tested, without containers and their network. */
   readonly flags?: readonly string[];
-  /** Default: `agent.log` beside the data directory. */
+  /** The default is `agent.log` beside the data directory. */
   readonly logFile?: string;
 }
 
@@ -43,7 +43,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
     return this.machine.name;
   }
 
-  /** After `loseDisk` another, empty folder. */
+  /** After `loseDisk`, the data directory is another, empty folder. */
   get dataDirectory(): string {
     return join(this.#root, `disk-${this.#disks}`);
   }

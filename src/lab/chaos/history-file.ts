@@ -12,7 +12,7 @@ import {
 import { ownPrefix } from "./store-clients.ts";
 
 interface HistoryFile {
-  /** From revision 2 on. */
+  /** The list begins with revision 2. */
   readonly revisions: readonly { readonly atMs: number; readonly events: readonly StorageEvent[] }[];
   readonly operations: readonly Operation[];
   readonly watches: readonly WatchRecord[];

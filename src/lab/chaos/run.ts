@@ -24,7 +24,7 @@ export interface ChaosOptions {
   readonly only: readonly string[];
   /** How to start this program. */
   readonly command: readonly string[];
-  /** Absent: the history is not kept. */
+  /** If `historyFile` is absent, the history is not kept. */
   readonly historyFile?: string;
   readonly onProgress: (words: string) => void;
 }
@@ -46,7 +46,7 @@ export interface ChaosReport {
     readonly watches: number;
   };
   readonly api: { readonly acknowledged: number; readonly errors: number; readonly longestGapMs: number };
-  /** From the last fault until the cluster was healthy again. */
+  /** The time runs from the last fault until the cluster was healthy again. */
   readonly healedMs: number;
   /** Empty after a successful run. */
   readonly violations: readonly string[];

@@ -40,7 +40,7 @@ const deviceOf = (number: number): string => `chaos${number}`;
 
 interface SegmentOptions {
   readonly behindRouter?: number;
-  /** Default: IPv4. */
+  /** The default is IPv4. */
   readonly families?: readonly IpFamily[];
 }
 

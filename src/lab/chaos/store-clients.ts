@@ -9,7 +9,7 @@ import type { Agent } from "./agent.ts";
 export const ownPrefix = "/chaos/";
 const ownEnd = "/chaos0";
 const keys = 8;
-/** For one request. */
+/** The timeout applies to each request. */
 const timeoutMs = 8_000;
 const pauseMs = 200;
 /** After these errors, the write has certainly not happened. */

@@ -95,7 +95,7 @@ class HollowKubelets implements HollowNodes {
   readonly #periodMs: number;
   readonly #nodes = new Map<string, NodeState>();
   readonly #pods: RunningInformer<Pod>;
-  /** By uid of a pod: the step that it waits for. */
+  /** `#waiting` maps the uid of a pod to the step that the pod waits for. */
   readonly #waiting = new Map<string, DuePod>();
   readonly #writes = new Set<Promise<void>>();
   readonly #steps: Wheel<Due>;

@@ -71,7 +71,7 @@ describe("the next step of a pod", () => {
 });
 
 describe("the life of a pod", () => {
-  /** What its kubelet does, when, and what is seen of it then; so many steps at most. */
+  /** Lists what the pod's kubelet does, when, and what is seen of the pod then, for at most `stepsMax` steps. */
   function lived(life: PodLife, restartPolicy: string, stepsMax = 7): readonly string[] {
     const spec = { restartPolicy, containers: [{ name: "c", image: "i" }] };
     let pod = { metadata: { uid: "u" }, spec, status: { phase: "Pending" } } as Pod;

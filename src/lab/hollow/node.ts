@@ -14,7 +14,7 @@ export interface HollowNode {
 
 export const leaseNamespace = "kube-node-lease";
 
-/** Of all nodes together. */
+/** The rate is that of all nodes together. */
 const heartbeatsPerSecond = 500;
 
 /** Every second up to 200 nodes; beyond that so that all nodes together stay below `heartbeatsPerSecond`. */

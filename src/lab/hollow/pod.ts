@@ -4,17 +4,22 @@ import type { ContainerState, ContainerStatus, Pod, PodCondition, PodStatus } fr
 
 /** How long each step of a simulated pod takes, and how its containers end. */
 export interface PodLife {
-  /** From the binding until the pod runs. */
+  /** The time runs from the binding until the pod runs. */
   readonly startMs: number;
-  /** From the start until the pod is ready. Default 0; infinite: never. */
+  /**
+   * The time runs from the start until the pod is ready. The default is 0. With infinity, the pod never becomes ready.
+   */
   readonly readyMs?: number;
-  /** From the start until the containers end by themselves. Absent: they run until the pod is deleted. */
+  /**
+   * The time runs from the start until the containers end by themselves. If it is absent, they run until the pod is
+   * deleted.
+   */
   readonly runMs?: number;
   /** Default 0. */
   readonly exitCode?: number;
   /** Back-off before a restart. Default: as the kubelet, 10 s and twice as long each time. */
   readonly restartMs?: number;
-  /** From the deletion mark until the pod is gone. */
+  /** The time runs from the deletion mark until the pod is gone. */
   readonly stopMs: number;
 }
 

@@ -39,7 +39,7 @@ export class SeededRandom implements Random {
     return from + (to - from) * this.#next();
   }
 
-  /** In [0, end). */
+  /** Returns an integer in [0, end). */
   integer(end: number): number {
     return Math.floor(this.#next() * end);
   }

@@ -6,7 +6,7 @@ export interface AcmeOptions {
   /** Address of the directory, e.g. `https://acme-v02.api.letsencrypt.org/directory`. */
   readonly directory: string;
   readonly email: string;
-  /** From `createAccountKey`. */
+  /** The key comes from `createAccountKey`. */
   readonly accountKey: AccountKey;
   readonly send: (request: Request) => Promise<Response>;
   readonly clock: Clock;
@@ -54,7 +54,7 @@ export async function createAccountKey(): Promise<AccountKey> {
   return crypto.subtle.exportKey("jwk", privateKey);
 }
 
-/** Of the public key (RFC 7638). */
+/** Returns the thumbprint of the public key (RFC 7638). */
 export async function thumbprintOf(key: AccountKey): Promise<string> {
   // The members in this order, without spaces.
   const { crv, kty, x, y } = key;

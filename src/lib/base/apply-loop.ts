@@ -7,7 +7,7 @@ import type { Cancel, Logger, World } from "./world.ts";
 export interface ApplyLoopOptions {
   readonly world: World;
   readonly log: Logger;
-  /** For messages, e.g. `Service rules`. */
+  /** Messages use this name, e.g. `Service rules`. */
   readonly what: string;
   /** Applies the changes since the last call. With `everything`, what is outside is unknown: also after a rejection. */
   readonly apply: (everything: boolean) => Promise<void> | void;

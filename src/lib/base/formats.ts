@@ -6,7 +6,7 @@
  * and an upgrade can be rolled back: the first raises `readsMax`, the second `writes`.
  */
 export const formats = {
-  // On disks.
+  // These formats are on disks.
   dataDirectory: only(1),
   raftLog: only(1),
   history: only(1),
@@ -15,10 +15,10 @@ export const formats = {
   addressRecord: only(1),
   upgradeState: only(1),
   backup: { writes: 2, readsMin: 1, readsMax: 2 },
-  // In the store.
+  // These formats are in the store.
   clusterRecord: only(1),
   keyRing: only(1),
-  // On sockets.
+  // These formats are on sockets.
   raftPeers: only(1),
   clusterApi: only(1),
   joinAnswer: only(1),

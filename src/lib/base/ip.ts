@@ -29,7 +29,7 @@ export function parseIp(text: string): IpAddress | undefined {
 
 export const isIp = (text: string): boolean => parseIp(text) !== undefined;
 
-/** Of a valid address or CIDR. */
+/** Returns the family of a valid address or CIDR. */
 export const familyOf = (text: string): IpFamily => (text.includes(":") ? "IPv6" : "IPv4");
 
 /** An IPv6 address has many spellings, so texts are compared in this form. Undefined unless `text` is an address. */
@@ -98,14 +98,14 @@ export const cidrSize = ({ family, prefixLength }: Cidr): bigint => 1n << BigInt
 /** The block with its first address as `value`. */
 export const networkOf = (block: Cidr): Cidr => ({ ...block, value: block.value - (block.value % cidrSize(block)) });
 
-/** With the first address of the block as `value`. Throws unless `text` is a CIDR. */
+/** Returns the block with its first address as `value`. Throws unless `text` is a CIDR. */
 export function cidrOf(text: string): Cidr {
   const block = parseCidr(text);
   if (block === undefined) throw new TypeError(`not a CIDR: ${text}`);
   return networkOf(block);
 }
 
-/** As `cidrOf`, for a list with commas: `10.42.0.0/16,fd00:42::/56`. */
+/** Does the same as `cidrOf` for a list with commas: `10.42.0.0/16,fd00:42::/56`. */
 export const cidrsOf = (text: string): readonly Cidr[] => text.split(",").map(cidrOf);
 
 export const formatCidr = (block: Cidr): string => `${formatIp(block)}/${block.prefixLength}`;
@@ -129,7 +129,7 @@ export function ipBytes(text: string): Uint8Array {
 export const bytesOfIp = ({ family, value }: IpAddress): Uint8Array =>
   Uint8Array.fromHex(value.toString(16).padStart(addressBits[family] / 4, "0"));
 
-/** Of 4 or 16 bytes. */
+/** Formats an address of 4 or 16 bytes. */
 export const formatIpBytes = (bytes: Uint8Array): string =>
   bytes.length === 4 ? bytes.join(".") : formatIp({ family: "IPv6", value: BigInt(`0x0${bytes.toHex()}`) });
 

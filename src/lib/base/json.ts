@@ -58,11 +58,11 @@ export function equalJson(a: unknown, b: unknown): boolean {
   return unmatched === 0;
 }
 
-/** Only own members: a client may send a key such as `constructor`. */
+/** Reads only own properties, because a client may send a key such as `constructor`. */
 export const getKey = (object: Readonly<JsonObject> | undefined, key: string): unknown =>
   object !== undefined && Object.hasOwn(object, key) ? object[key] : undefined;
 
-/** Also sets the key `__proto__`, which an assignment would not. */
+/** Sets any key, even `__proto__`, which an assignment would not set. */
 export function setKey(object: JsonObject, key: string, value: unknown): void {
   if (key === "__proto__") {
     Object.defineProperty(object, key, { value, enumerable: true, configurable: true, writable: true });

@@ -3,7 +3,7 @@
  * other.
  */
 export class KeyedLock {
-  /** By key: resolves when the last waiter has released its lock. */
+  /** The promise of a key resolves when its last waiter has released the lock. */
   readonly #last = new Map<string, Promise<void>>();
 
   /** Resolves with the function that releases the lock. The caller must call it, whatever happens in between. */

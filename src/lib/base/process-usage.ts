@@ -21,5 +21,5 @@ export function parseProcessUsage(text: string, bootedAtMs: number): ProcessUsag
   };
 }
 
-/** From `/proc/stat`. */
+/** Reads the time from `/proc/stat`. */
 export const parseBootTimeMs = (text: string): number => Number(/^btime (\d+)/m.exec(text)?.[1] ?? 0) * 1000;

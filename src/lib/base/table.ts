@@ -62,7 +62,7 @@ export class Table<V extends object> {
     return this.#put(slot, undefined);
   }
 
-  /** In no particular order. */
+  /** Yields the values in no particular order. */
   *values(): Generator<V, void> {
     for (const chunk of this.#chunks) for (const value of chunk) if (value !== undefined) yield value;
   }

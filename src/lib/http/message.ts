@@ -55,7 +55,7 @@ export interface BodyWriter {
 
 /** This is the server's end of an exchange. */
 export interface ServerStream extends BodyWriter {
-  /** Without a body, this also ends the response. */
+  /** Sends the head. If the response has no body, this also ends it. */
   respond(head: ResponseHead): void;
 }
 

@@ -5,7 +5,7 @@
 import { type Architecture, type SystemCall, systemCallNumberOn } from "./numbers.ts";
 
 export type Operand =
-  /** From 0 to 2^32 - 1. */
+  /** A number is between 0 and 2^32 - 1. */
   | number
   /** The address of this offset in the program's data. */
   | { readonly addressOf: number }

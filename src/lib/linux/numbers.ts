@@ -3,7 +3,7 @@ import { systemCalls } from "./system-calls.ts";
 
 export type Architecture = "x64" | "arm64";
 
-/** Of `systemCalls`. */
+/** The columns of `systemCalls`. */
 const columns = { x64: 0, arm64: 2 } as const;
 type Table = typeof systemCalls;
 

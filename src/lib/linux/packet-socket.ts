@@ -73,7 +73,7 @@ export class PacketSocket implements Disposable {
 
 const addressBytes = 20;
 
-/** As a program of classic BPF (socket(7), SO_ATTACH_FILTER). */
+/** Attaches the filter as a program of classic BPF (socket(7), SO_ATTACH_FILTER). */
 function attachFilter(fd: number, filter: PacketFilter, arena: Arena): void {
   const loadByte = 0x30;
   const jumpIfEqual = 0x15;

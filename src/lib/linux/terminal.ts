@@ -14,7 +14,7 @@ const controlCharacters = 17;
 const VTIME = 5;
 const VMIN = 6;
 
-/** As cfmakeraw(3): every byte passes unchanged and at once, in both directions. */
+/** Returns the settings of cfmakeraw(3): every byte passes unchanged and at once, in both directions. */
 export function rawTerminalSettings(settings: Uint8Array): Uint8Array {
   const raw = settings.slice();
   const flags = new Uint32Array(raw.buffer, 0, 4);

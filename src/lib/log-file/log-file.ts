@@ -11,11 +11,11 @@ import type { Logger } from "#lib/base/index.ts";
 
 export interface LogFileOptions {
   readonly path: string;
-  /** 0: never rotated. */
+  /** With 0, the file is never rotated. */
   readonly bytesMax: number;
-  /** 0: backups are not removed for their age. */
+  /** With 0, backups are not removed for their age. */
   readonly ageMaxMs: number;
-  /** 0: any number. */
+  /** With 0, any number of backups is kept. */
   readonly backupsMax: number;
   readonly compresses: boolean;
   readonly log: Logger;

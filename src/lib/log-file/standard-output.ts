@@ -1,6 +1,6 @@
 import type { LogFile } from "./log-file.ts";
 
-/** In place of a file, for the path `-`. */
+/** Standard output takes the place of a file for the path `-`. */
 export const standardOutput: Pick<LogFile, "name" | "write" | "close"> = {
   name: "log",
   write: (lines) =>

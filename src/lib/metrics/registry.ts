@@ -8,7 +8,7 @@ import { type Family, formatFamily, formatHistograms, type HistogramData } from 
 export class Registry {
   readonly #families = new Map<string, { format(): string }>();
 
-  /** For a value that only rises while the process runs. */
+  /** Registers a metric for a value that only rises while the process runs. */
   counter(name: string, help: string): NumberFamily {
     return this.#register(name, new NumberFamily({ name, type: "counter", help }));
   }
@@ -60,7 +60,7 @@ class NumberFamily {
 
 class HistogramFamily<Data extends HistogramData> {
   readonly #family: Family;
-  /** By the result of `formatLabels`. The owner adds the series, and bounds their number. */
+  /** The key is the result of `formatLabels`. The owner adds the series, and bounds their number. */
   readonly series = new Map<string, Data>();
 
   constructor(family: Family) {

@@ -9,7 +9,7 @@ export interface Family {
 }
 
 export interface Value {
-  /** As `formatLabels` returns them. */
+  /** The labels are a result of `formatLabels`. */
   readonly labels: string;
   readonly value: number;
   /** Time of the measurement; absent: that of the scrape. */
@@ -37,7 +37,7 @@ export const joinLabels = (...labels: readonly string[]): string => labels.filte
 
 /** Plain data, so that it can be sent to another thread. */
 export interface HistogramData {
-  /** In rising order. */
+  /** The bounds are in rising order. */
   readonly bounds: readonly number[];
   /** How many values were at most each bound. */
   readonly buckets: readonly number[];

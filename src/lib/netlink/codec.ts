@@ -156,7 +156,7 @@ export class MessageWriter {
     return this.close(start);
   }
 
-  /** With the terminating zero that the kernel expects. */
+  /** Writes the string with the terminating zero that the kernel expects. */
   attributeString(type: number, value: string): this {
     const start = this.#open(type);
     this.raw(encoder.encode(value)).u8(0);
@@ -169,7 +169,7 @@ export class MessageWriter {
     return this.close(start);
   }
 
-  /** For hot paths, without a closure. Returns the argument for {@link close}. */
+  /** Opens a nested attribute without a closure, for hot paths. Returns the argument for {@link close}. */
   openNested(type: number): number {
     return this.#open(type | NLA_F_NESTED);
   }

@@ -60,9 +60,9 @@ export type KeyType = Exclude<Part, IpFamily> | "address";
 export interface Element {
   /** Parts in order, each padded to a multiple of four bytes. */
   readonly key: Uint8Array;
-  /** For sets of intervals: the last value of each part. */
+  /** In a set of intervals, this field holds the last value of each part. */
   readonly keyEnd?: Uint8Array;
-  /** For maps. */
+  /** Only the elements of maps have data. */
   readonly data?: Uint8Array | Verdict;
 }
 
@@ -93,7 +93,10 @@ export class NftBatch {
     );
   }
 
-  /** With all chains, sets and rules. Fails with ENOENT when absent; add it first to replace whatever is there. */
+  /**
+   * Deletes the table with all chains, sets and rules. Fails with ENOENT when absent; add it first to replace whatever
+   * is there.
+   */
   deleteTable(table: string): this {
     return this.#message(`delete table ${table}`, NFT_MSG.deleteTable, 0, (writer) => writer.attributeString(1, table));
   }
@@ -107,7 +110,7 @@ export class NftBatch {
       readonly hook: Hook;
       /** Lower runs first. −300 raw, −200 connection tracking, −100 destination NAT, 0 filter, 100 source NAT. */
       readonly priority: number;
-      /** Of packets that reach the end of the chain. Default accept. */
+      /** The policy decides about packets that reach the end of the chain. The default is accept. */
       readonly policy?: "accept" | "drop";
     },
   ): this {
@@ -179,7 +182,7 @@ export class NftBatch {
     });
   }
 
-  /** At the end of the chain, or at its head. */
+  /** Adds a rule at the end of the chain, or at its head. */
   addRule(
     table: string,
     chain: string,

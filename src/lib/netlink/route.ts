@@ -92,7 +92,7 @@ export interface RouteRequest {
 
 interface AddressRequest {
   readonly interfaceIndex: number;
-  /** Like `10.42.0.1/32`. */
+  /** The address has a prefix length: `10.42.0.1/32`. */
   readonly address: string;
   /** `host`: the kernel does not choose the address as the source of packets to other machines. */
   readonly scope?: Scope;

@@ -79,8 +79,8 @@ export class NetlinkSocket implements Disposable {
   }
 
   /**
-   * For large batches. Needs CAP_NET_ADMIN. A failed batch yields an error for each message, and the first must not be
-   * lost.
+   * Makes room for large batches. Needs CAP_NET_ADMIN. A failed batch yields an error for each message, and the first
+   * must not be lost.
    */
   enlargeBuffers(): void {
     setSocketOption(this.#fd, SOL_SOCKET, SO_SNDBUFFORCE, Int32Array.of(sendBufferBytes));

@@ -52,7 +52,7 @@ export function issuerOf(certificate: string, trusted: string): string | undefin
 
 const derOf = (pem: string): string => publicDer(pem).toString("base64");
 
-/** Of a certificate, a private key or a public key. */
+/** Returns the public key of a certificate, a private key or a public key. */
 function publicDer(pem: string): Buffer {
   const key = pem.includes("PRIVATE KEY") ? createPublicKey(createPrivateKey(pem)) : createPublicKey(pem);
   return key.export({ type: "spki", format: "der" });

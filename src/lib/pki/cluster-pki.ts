@@ -42,7 +42,7 @@ export interface ClusterPki {
   readonly etcdClient: KeyPair;
   /** Signs the certificates for connections between Raft members. */
   readonly peerCa: Authority;
-  /** Of the Raft member of this server; undefined with an external etcd. */
+  /** The key pair of this server's Raft member. It is undefined with an external etcd. */
   readonly peer: KeyPair | undefined;
   /** Private keys of ServiceAccount tokens, ES256, PEM. The first one signs, all verify. */
   readonly tokenKeys: readonly string[];
@@ -68,8 +68,8 @@ export interface ClusterPkiOptions {
 export const frontProxyName = "front-proxy-client";
 
 /**
- * From 1970 to 2070. The clock of a small machine can be wrong by years when the cluster is made, and all nodes are locked
- * out when an authority is not valid. Other certificates are simply issued again.
+ * Authorities are valid from 1970 to 2070. The clock of a small machine can be wrong by years when the cluster is made,
+ * and all nodes are locked out when an authority is not valid. Other certificates are simply issued again.
  */
 const authorityTimes = { nowMs: 86_400_000, validDays: 36_525 };
 /** File names without extension, and the names in the certificates. */
@@ -85,7 +85,7 @@ export type AuthorityName = keyof typeof authorityNames;
 export const tokenKeyName = "service-account";
 
 const leafDays = 365;
-/** At each start, and while a node runs. */
+/** The remaining time is checked at each start, and while a node runs. */
 export const renewBeforeDays = 60;
 
 export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promise<ClusterPki> {

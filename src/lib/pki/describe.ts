@@ -28,7 +28,7 @@ export function describeCertificate(certificate: string, trusted: string): Certi
   };
 }
 
-/** Of every certificate in a list of PEM texts. */
+/** Describes every certificate in a list of PEM texts. */
 export const describeAll = (trusted: string): readonly CertificateFacts[] =>
   splitPem(trusted).map((certificate) => describeCertificate(certificate, trusted));
 

@@ -103,7 +103,7 @@ function validityOf({ nowMs, validDays }: CertificateContent, latestMs: number):
   return new asn.Validity({ notBefore: dateOf(nowMs - backdateMs), notAfter: dateOf(endMs) });
 }
 
-/** Of a public or a private key. */
+/** Returns the public key info of a public or a private key. */
 const publicKeyInfoOf = (pem: string): asn.SubjectPublicKeyInfo =>
   AsnConvert.parse(createPublicKey(pem).export({ type: "spki", format: "der" }), asn.SubjectPublicKeyInfo);
 

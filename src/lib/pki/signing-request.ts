@@ -12,7 +12,7 @@ import {
 } from "./x509.ts";
 
 export interface SignOptions {
-  /** As Kubernetes calls them: `digital signature`, `client auth`, … */
+  /** The names are those of Kubernetes: `digital signature`, `client auth`, … */
   readonly usages: readonly string[];
   readonly nowMs: number;
   readonly validSeconds: number;

@@ -12,7 +12,7 @@ export async function loadX509(): Promise<X509> {
   return import("@peculiar/x509");
 }
 
-/** Of all authorities. */
+/** All authorities sign with this algorithm. */
 export const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /** Certificates are valid from this long before they are signed, because clocks of different machines differ. */

@@ -43,7 +43,7 @@ export function openThread<Remote extends Functions<Remote>>({ entry, name, onEx
   return { call: channel.call.bind(channel), terminate };
 }
 
-/** In a worker thread: answers the calls of the thread that started it. */
+/** Answers, in a worker thread, the calls of the thread that started it. */
 export function serveThread<Local extends Functions<Local>>(functions: Local): void {
   const channel = new Channel({ post: (message) => self.postMessage(message), functions });
   self.addEventListener("message", ({ data }) => channel.receive(data));

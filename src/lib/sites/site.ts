@@ -2,8 +2,8 @@
 
 export interface Site {
   /**
-   * By path without a leading slash: `index.html`. Browsers keep files below `assets/` for a year, so their names must
-   * contain a hash of their content.
+   * The key is the path without a leading slash: `index.html`. Browsers keep files below `assets/` for a year, so their
+   * names must contain a hash of their content.
    */
   readonly files: ReadonlyMap<string, string | Uint8Array>;
   readonly contentSecurityPolicy: string;

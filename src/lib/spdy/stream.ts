@@ -73,19 +73,19 @@ export class SpdyStream {
     }
   }
 
-  /** For the connection: the peer has sent bytes. Resolves when the reader is not far behind. */
+  /** The connection calls this method when the peer has sent bytes. Resolves when the reader is not far behind. */
   receive(bytes: Uint8Array): Promise<void> {
     return this.#received.push(bytes);
   }
 
-  /** For the connection: the peer writes nothing more. */
+  /** The connection calls this method when the peer writes nothing more. */
   receiveEnd(): void {
     this.#isPeerEnded = true;
     this.#received.end();
     if (this.#isEnded) this.#connection.onDone(this.id);
   }
 
-  /** For the connection: both directions are over. */
+  /** The connection calls this method when both directions are over. */
   fail(error: Error): void {
     this.#isEnded = true;
     this.#received.fail(error);

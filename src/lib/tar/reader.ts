@@ -15,7 +15,7 @@ export interface ReadEntry {
   readonly entry: TarEntry;
   /** Can be read until the next entry is requested. The unread rest is skipped. */
   readonly content: AsyncIterable<Uint8Array>;
-  /** Of a file with holes. See `placeContent`. */
+  /** Only a file with holes has this map. See `placeContent`. */
   readonly sparse?: SparseMap | undefined;
 }
 
@@ -111,7 +111,7 @@ class ByteReader {
     return whole;
   }
 
-  /** At least one byte, at most `length`. */
+  /** Reads at least one byte, at most `length`. */
   async some(length: number): Promise<Uint8Array> {
     if (this.#chunk.byteLength === 0 && !(await this.#fill())) throw new RangeError("tar: unexpected end");
     return this.#cut(Math.min(length, this.#chunk.byteLength));

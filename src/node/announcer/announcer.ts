@@ -64,9 +64,9 @@ class NodeAnnouncer implements Announcer {
   readonly #options: AnnouncerOptions;
   readonly #log: Logger;
   readonly #addresses = new Map<string, Address>();
-  /** By name and IP family: those that have addresses. */
+  /** `#devices` holds the devices that have addresses, by name and IP family. */
   readonly #devices = new Map<string, NeighbourDevice>();
-  /** By the address of a node for which this one is the deputy. */
+  /** The key is the address of a node for which this one is the deputy. */
   readonly #machines = new Map<string, MachineWatch>();
   /** Services whose address could not be announced. */
   readonly #failed = new Set<string>();
@@ -176,7 +176,7 @@ class NodeAnnouncer implements Announcer {
     }
   }
 
-  /** As a deputy: is the machine of the announcer alive? */
+  /** A deputy asks whether the machine of the announcer is alive. */
   readonly #askMachines = (): void => {
     this.#answer();
     const asked = new Set<string>();

@@ -23,7 +23,7 @@ export interface DnsOptions {
   readonly domain?: string;
   /** Service and pod CIDRs. Reverse lookups of addresses in them are never forwarded. */
   readonly networks?: readonly string[];
-  /** Default: the name servers in the host's /etc/resolv.conf. */
+  /** The default is the name servers in the host's /etc/resolv.conf. */
   readonly upstreamServers?: readonly string[];
   /** Default 53. */
   readonly upstreamPort?: number;

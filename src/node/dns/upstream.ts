@@ -11,7 +11,7 @@ export interface HostUpstreamOptions {
   readonly resolvConf: string;
   /** Addresses of this DNS server itself: questions to them would come back. */
   readonly skip: ReadonlySet<string>;
-  /** Default: the name servers in `resolvConf`. */
+  /** The default is the name servers in `resolvConf`. */
   readonly servers?: readonly string[];
   readonly port?: number;
 }
@@ -25,7 +25,7 @@ const checkFileMs = 5000;
 
 export class HostUpstream implements Upstream {
   readonly #options: HostUpstreamOptions;
-  /** By server and number. */
+  /** The key consists of server and number. */
   readonly #sockets = new Map<string, Promise<UdpAsker>>();
   #servers: readonly string[] = [];
   #checkedMs = -Infinity;

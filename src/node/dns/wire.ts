@@ -40,7 +40,7 @@ export interface Query {
   readonly class: number;
   /** End of the question. Answers repeat its bytes unchanged, because clients check upper and lower case. */
   readonly questionEnd: number;
-  /** Absent: the client does not know EDNS. */
+  /** If `edns` is absent, the client does not know EDNS. */
   readonly edns?: { readonly datagramBytes: number; readonly dnssecOk: boolean };
   /** The client checks signatures itself. */
   readonly checkingDisabled: boolean;

@@ -15,7 +15,7 @@ import { type NameState, objectNameOf, type Peer, peersOf, stateOf } from "./pla
 
 export interface ClusterImagesOptions {
   readonly world: World;
-  /** With the identity of the kubelet. */
+  /** The client has the identity of the kubelet. */
   readonly client: Client;
   readonly nodeName: string;
   readonly nodeRole: "server" | "worker";

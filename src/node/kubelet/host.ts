@@ -32,7 +32,7 @@ export interface KubeletHost {
   removeTree(path: string): Promise<void>;
   /** What a tree takes on the disk. `pauseMs`: idle time after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
-  /** With `pageBytes`, a hugetlbfs. Resolves with false if it is mounted already. */
+  /** Mounts a tmpfs, or a hugetlbfs if `pageBytes` is given. Resolves with false if it is mounted already. */
   mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<boolean>;
   /**
    * Replaces the files of a volume atomically: `..data` is a symlink to a new directory, replaced by a rename, and each
@@ -94,13 +94,13 @@ export interface Machine {
   readonly kernelVersion: string;
   readonly osImage: string;
   readonly operatingSystem: string;
-  /** As Go names it: `amd64`, `arm64`. */
+  /** The name is Go's: `amd64`, `arm64`. */
   readonly architecture: string;
   readonly cpus: number;
   readonly memoryBytes: number;
   /** What is set aside, for each size that the kernel has. */
   readonly hugePages: readonly HugePages[];
-  /** Of the file system that holds the kubelet's directory. */
+  /** The size of the file system that holds the kubelet's directory. */
   readonly diskBytes: number;
   readonly pidsMax: number;
 }

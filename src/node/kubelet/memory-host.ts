@@ -9,7 +9,7 @@ export interface MemoryHost extends KubeletHost {
   readonly directories: ReadonlySet<string>;
   /** Files of the volumes, by directory. */
   readonly volumes: ReadonlyMap<string, readonly VolumeFile[]>;
-  /** By mount point. */
+  /** The key is the mount point. */
   readonly mounts: ReadonlyMap<string, NfsShare | Disk>;
   /** `undefined` removes the file. */
   put(path: string, content: string | undefined): void;

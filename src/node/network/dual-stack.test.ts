@@ -32,7 +32,7 @@ const newNetwork = (podCidr: string, folder: string): NodePodNetwork =>
 
 async function pod(sandboxId: string, portMappings: AttachRequest["portMappings"] = [], of = network) {
   const namespace = cleanUp.use(new TestNamespace());
-  // As Docker leaves it.
+  // Docker leaves a namespace in this state.
   namespace.run(() => writeSysctl("net/ipv6/conf/all/disable_ipv6", "1"));
   const { ips } = await of.attach({ sandboxId, netnsPath: namespace.path, portMappings });
   return { namespace, v4: ips[0]!, v6: ips[1]! };

@@ -16,7 +16,7 @@ const legacyNames = {
 } as const;
 
 export interface ForwardingOptions {
-  /** That of the socket, too. */
+  /** The socket has the same family. */
   readonly family: IpFamily;
   readonly devicePrefix: string;
   readonly log: Logger;
@@ -66,7 +66,7 @@ function allowInTable(socket: NftSocket, options: ForwardingOptions): void {
   options.log.info("allowed pod traffic through the host's firewall", { chain, devices: `${options.devicePrefix}*` });
 }
 
-/** In order of preference. */
+/** Returns the chains in order of preference. */
 function targetChains(chains: readonly NftChain[]): string[] {
   const names = chains.filter((chain) => chain.table === iptablesTable).map((chain) => chain.name);
   return ["DOCKER-USER", "FORWARD"].filter((name) => names.includes(name));

@@ -33,7 +33,7 @@ export interface PodNetworkOptions {
   readonly podCidr: string;
   /** Pod CIDR of the cluster, e.g. `10.42.0.0/16`. Traffic inside it is not masqueraded. */
   readonly clusterCidr: string;
-  /** Default: that of the device with the default route, or 1500. */
+  /** The default is the MTU of the device with the default route, or 1500. */
   readonly mtu?: number;
   /** What host ports cannot take: TCP ports of the node, and addresses of Services. */
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
@@ -282,7 +282,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   }
 }
 
-/** In the network namespace of the calling thread. */
+/** Lists the listeners in the network namespace of the calling thread. */
 function listenersOf(protocol: "TCP" | "UDP"): readonly Listener[] {
   const name = protocol === "TCP" ? "tcp" : "udp";
   return [name, `${name}6`].flatMap((table) => {

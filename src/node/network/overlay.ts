@@ -24,9 +24,9 @@ import type { PeerNode } from "./types.ts";
 export interface OverlayOptions {
   /** The name of the device, and of the nf_tables tables. */
   readonly name: string;
-  /** Of this node. */
+  /** The pod ranges of this node. */
   readonly podCidrs: readonly Cidr[];
-  /** Of the device with the default route. */
+  /** The MTU of the device with the default route. */
   readonly mtu: number;
 }
 

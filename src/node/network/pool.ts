@@ -22,7 +22,7 @@ export interface Reservation {
 
 /** The network's own address and the gateway come before this one. */
 const firstOffset = 2;
-/** Of a larger range, only so many addresses are used. */
+/** At most this many addresses of a range are used. */
 const sizeMax = 65_536n;
 
 export class AddressPool {
@@ -30,7 +30,7 @@ export class AddressPool {
   readonly #ranges: readonly Cidr[];
   /** The number of addresses that pods can have. */
   readonly #count: number;
-  /** By the first address. */
+  /** The key is the first address. */
   readonly #byAddress = new Map<string, Reservation>();
   readonly #bySandbox = new Map<string, Reservation>();
   /** Where the search for a free address begins: the number of pods' addresses before it. */

@@ -33,7 +33,7 @@ export interface PeerNode {
   readonly podCidr: string;
   /** The first of the node's ranges. Default: `podCidr`. */
   readonly firstPodCidr?: string;
-  /** Of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
+  /** The address of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
   readonly address: string;
   /** The address by which the other machine knows this one. Default: the kernel's choice. */
   readonly source?: string;

@@ -15,7 +15,7 @@ export type SetDefinition = PodAddresses | NamedPorts | FixedRanges<"blocks"> | 
 export interface PodAddresses {
   readonly type: "pods";
   readonly key: string;
-  /** Absent: `namespaceSelector` decides. */
+  /** If `namespace` is absent, `namespaceSelector` decides. */
   readonly namespace: string | undefined;
   readonly namespaceSelector: Selector;
   readonly podSelector: Selector;
@@ -41,17 +41,17 @@ export interface FixedRanges<Type extends string> {
 export interface Allowance {
   /** The other end of the connection. */
   readonly peers?: PodAddresses | FixedRanges<"blocks">;
-  /** At the end that accepts the connection. */
+  /** The ports are those at the end that accepts the connection. */
   readonly ports?: NamedPorts | FixedRanges<"ports">;
 }
 
 export interface CompiledPolicy {
   readonly podSelector: Selector;
-  /** Absent: the policy does not restrict this direction. */
+  /** A direction is absent if the policy does not restrict it. */
   readonly allows: Readonly<Partial<Record<Direction, readonly Allowance[]>>>;
 }
 
-/** For the addresses of one family. The API server has set all defaults. */
+/** Compiles a policy for the addresses of one family. The API server has set all defaults. */
 export function compilePolicy({ metadata, spec }: NetworkPolicy, family: IpFamily): CompiledPolicy {
   const { podSelector = {}, policyTypes = [], ingress = [], egress = [] } = spec ?? {};
   const namespace = metadata.namespace ?? "";
@@ -86,7 +86,7 @@ interface Rule {
 }
 
 interface RuleContext {
-  /** Of the policy. */
+  /** The namespace of the policy. */
   readonly namespace: string;
   readonly direction: Direction;
   readonly family: IpFamily;

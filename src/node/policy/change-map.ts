@@ -2,7 +2,7 @@
 export class ChangeMap<V extends object> {
   readonly #isSame: (a: V, b: V) => boolean;
   readonly #values = new Map<string, V>();
-  /** By key that was changed: the value at the time of the last `takeChanges`. */
+  /** `#before` maps each changed key to its value at the time of the last `takeChanges`. */
   readonly #before = new Map<string, V | undefined>();
 
   constructor(isSame: (a: V, b: V) => boolean) {

@@ -69,9 +69,9 @@ export class NetworkPolicies {
   }
 
   /**
-   * For a new pod, before its containers start. Resolves when the policies that the API has at the time of the call are in
-   * force for it, and when other pods of this node know it as a peer. Resolves with the reason if the pod must not start
-   * yet. Only pods that a policy selects are held back.
+   * Admits a new pod, before its containers start. Resolves when the policies that the API has at the time of the call
+   * are in force for it, and when other pods of this node know it as a peer. Resolves with the reason if the pod must
+   * not start yet. Only pods that a policy selects are held back.
    */
   async admit(pod: Pod, addresses: readonly string[]): Promise<string | undefined> {
     if (this.#obstacle !== undefined) return undefined;
@@ -96,7 +96,7 @@ export class NetworkPolicies {
     }: {
       readonly addresses: readonly string[];
       readonly policies: readonly NetworkPolicy[];
-      /** Nobody waits any more. */
+      /** The signal aborts when the caller does not wait any longer. */
       readonly signal: AbortSignal;
     },
   ): Promise<undefined> {
@@ -110,7 +110,10 @@ export class NetworkPolicies {
     return undefined;
   }
 
-  /** As the API has them now: the informer may be behind. Without an answer, as the informer has them. */
+  /**
+   * Reads the policies from the API, because the informer may be behind. If the API does not answer, returns those of
+   * the informer.
+   */
   async #policiesIn(namespace: string): Promise<readonly NetworkPolicy[]> {
     const { client, world } = this.#options;
     const known = (): readonly NetworkPolicy[] =>
@@ -141,7 +144,7 @@ export class NetworkPolicies {
     }
   }
 
-  /** Also removes the rules of an earlier run. */
+  /** The rules of an earlier run are removed, too. */
   #end(): void {
     const { tables, world } = this.#options;
     this.#enforcer?.stop();

@@ -291,7 +291,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
 
 let lastPort = 2000;
 
-/** To port 80, from another port each time. */
+/** Makes a segment to port 80, from another port each time. */
 function tcpSegment({ from, to, flags }: { readonly from: string; readonly to: string; readonly flags: number }) {
   const segment = new DataView(new ArrayBuffer(20));
   for (const [index, word] of [++lastPort, 80, 0, 1, 0, 1, 0x5000 | flags, 1024].entries()) {

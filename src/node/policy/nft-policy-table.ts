@@ -18,7 +18,7 @@ export class NftPolicyTable implements PolicyTable {
   readonly family: IpFamily;
   readonly #dnsAddress: string | undefined;
   #socket: NftSocket | undefined;
-  /** Of the table in force. */
+  /** The rules of the table in force. */
   #rules: PolicyRules;
   #handle = 0n;
   #generation = 0;

@@ -48,7 +48,10 @@ export interface PlannedChain {
 /** The chain of each direction that policies restrict. */
 export type Isolation = Readonly<Partial<Record<Direction, PlannedChain>>>;
 
-/** To be done in this order: the sets and chains that are new, the members and pods, the old chains, the old sets. */
+/**
+ * The changes must be made in this order: the sets and chains that are new, the elements and pods, the old chains, the
+ * old sets.
+ */
 export interface RuleChange {
   readonly newSets: readonly PlannedSet[];
   readonly newChains: readonly PlannedChain[];
@@ -76,7 +79,7 @@ interface KnownPolicy extends CompiledPolicy {
 }
 
 interface SetState extends NamedSet {
-  /** By member: the number of pods that have it. For a short time, two pods may have one address. */
+  /** `counts` maps an element to the number of pods that have it. For a short time, two pods may have one address. */
   readonly counts: Map<string, number>;
   readonly members: ChangeMap<SetElement>;
   /** Rules that use it. */
@@ -93,27 +96,27 @@ interface ChainState extends PlannedChain {
 
 type IsolationState = Readonly<Partial<Record<Direction, ChainState>>>;
 
-/** For the addresses of one family. */
+/** Plans the rules for the addresses of one family. */
 export class PolicyPlanner {
   readonly family: IpFamily;
-  /** By namespace and name. */
+  /** The outer key is the namespace, and the inner key is the name. */
   readonly #policies = new Map<string, Map<string, KnownPolicy>>();
   readonly #namespaces = new Map<string, Labels>();
-  /** By namespace and key. */
+  /** The outer key is the namespace, and the inner key is that of the pod. */
   readonly #pods = new Map<string, Map<string, PodFacts>>();
   readonly #localPods = new Set<PodFacts>();
   /** Local pods whose chains must be chosen again. */
   readonly #unsettled = new Set<PodFacts>();
-  /** By address: the local pod that got it last. */
+  /** `#owners` maps an address to the local pod that got it last. */
   readonly #owners = new Map<string, PodFacts>();
   readonly #isolated = new ChangeMap<IsolationState>(isSameIsolation);
-  /** By address: the nodes of the cluster. */
-  readonly #nodes = new ChangeMap<SetElement>(isSameMember);
-  /** By direction and policies. */
+  /** `#nodes` holds the nodes of the cluster by address. */
+  readonly #nodes = new ChangeMap<SetElement>(isSameElement);
+  /** The key consists of direction and policies. */
   readonly #chains = new Map<string, ChainState>();
-  /** By key of the definition. */
+  /** The key is that of the definition. */
   readonly #sets = new Map<string, SetState>();
-  /** By namespace: the sets that may have pods of it. Built when needed. */
+  /** `#setsOfNamespace` maps a namespace to the sets that may have pods of it. An entry is built when it is needed. */
   readonly #setsOfNamespace = new Map<string, readonly SetState[]>();
   #lastId = 0;
 
@@ -285,7 +288,7 @@ export class PolicyPlanner {
       uses: 0,
       isNew: true,
       counts: new Map(),
-      members: new ChangeMap(isSameMember),
+      members: new ChangeMap(isSameElement),
     };
     this.#sets.set(definition.key, set);
     if (!hasMembers(definition)) return set;
@@ -326,7 +329,7 @@ const isSameIsolation = (a: IsolationState, b: IsolationState): boolean =>
   a.ingress === b.ingress && a.egress === b.egress;
 
 /** Members with the same key are equal. */
-const isSameMember = (): boolean => true;
+const isSameElement = (): boolean => true;
 
 const hasMembers = (definition: SetDefinition): definition is PodAddresses | NamedPorts =>
   definition.type === "pods" || definition.type === "namedPorts";

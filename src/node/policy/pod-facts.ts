@@ -15,7 +15,7 @@ export interface PodFacts {
   readonly isLocal: boolean;
 }
 
-/** With the addresses of one family. */
+/** Returns the facts of a pod with the addresses of one family. */
 export function podFactsOf(pod: Pod, { nodeName, family }: { nodeName: string; family: IpFamily }): PodFacts {
   const { metadata, spec, status } = pod;
   const isOver = status?.phase === "Succeeded" || status?.phase === "Failed";

@@ -5,7 +5,7 @@ import type { FrontendChange } from "./rule-table.ts";
 
 export interface Dataplane {
   readonly name: "nftables" | "iptables" | "userspace";
-  /** Of all its addresses. A cluster with two IP families has two dataplanes. */
+  /** All addresses of a dataplane have this family. A cluster with two IP families has two dataplanes. */
   readonly family: IpFamily;
   /** One sentence for the start-up log: what this dataplane supports, and what it does not. */
   readonly description: string;

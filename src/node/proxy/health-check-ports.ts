@@ -9,7 +9,7 @@ interface Listening {
 
 export class HealthCheckPorts implements HealthCheckServer {
   readonly #log: Logger;
-  /** By key of the Service. */
+  /** The key is that of the Service. */
   readonly #listening = new Map<string, Listening>();
   #isProxyHealthy = true;
 

@@ -80,7 +80,10 @@ const defaultAffinitySeconds = 10_800;
  */
 export const endpointsMax = 10_000;
 
-/** In an arbitrary order that depends on the input only. Empty for headless and ExternalName Services. */
+/**
+ * Returns the frontends in an arbitrary order that depends on the input only. Headless and ExternalName Services have
+ * none.
+ */
 export function planService(service: Service, slices: readonly EndpointSlice[], options: PlanOptions): Frontend[] {
   const { spec, metadata } = service;
   if (spec === undefined || spec.type === "ExternalName" || metadata.labels?.[proxyNameLabel] !== undefined) return [];

@@ -33,9 +33,12 @@ export interface ProxyOptions {
    * an external IP gets no rules for them, because those would cut the nodes off from each other. Default: none.
    */
   readonly reserved?: { readonly nodes: Informer<Node>; readonly ports: readonly number[] };
-  /** Absent: load balancers do not learn which nodes have endpoints. */
+  /** If `healthChecks` is absent, load balancers do not learn which nodes have endpoints. */
   readonly healthChecks?: HealthCheckServer;
-  /** Absent: connections are neither counted nor held for autoscalers. The rules do not wait for this informer. */
+  /**
+   * If `measured` is absent, connections are neither counted nor held for autoscalers. The rules do not wait for this
+   * informer.
+   */
   readonly measured?: {
     readonly traffic: Informer<ServiceTraffic>;
     readonly meters: ReadonlyMap<IpFamily, ConnectionMeter>;
@@ -77,7 +80,7 @@ class ServiceProxy implements Proxy {
   readonly #options: ProxyOptions;
   readonly #log: Logger;
   readonly #servedAddresses: ReadonlySet<string>;
-  /** Of all nodes. */
+  /** The addresses of all nodes. */
   #nodeAddresses: ReadonlySet<string> = new Set();
   readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
   /** `namespace/name` of Services whose rules must be planned again. */

@@ -10,8 +10,8 @@ export interface FrontendChange {
 export class RuleTable {
   readonly #byService = new Map<string, readonly Frontend[]>();
   /**
-   * By key of the frontend: usually one Service. Of several, the one whose key sorts first wins, so that all nodes
-   * agree.
+   * `#claims` maps the key of a frontend to the Services that claim it, usually one. Among several, the one whose key
+   * sorts first wins, so that all nodes agree.
    */
   readonly #claims = new Map<string, Map<string, Frontend>>();
   /** The frontend in force, for each key that was changed since the last {@link takeChanges}. */

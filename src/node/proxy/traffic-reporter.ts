@@ -24,7 +24,7 @@ export interface TrafficReporterOptions {
 
 /** A Service with traffic. */
 interface Activity {
-  /** Since the last report. Undefined: nothing has happened. */
+  /** The counts run since the last report. They are undefined if nothing has happened. */
   counts: TrafficCounts | undefined;
   running: number;
   reportedMs: number;
@@ -33,7 +33,7 @@ interface Activity {
 
 export class TrafficReporter {
   readonly #options: TrafficReporterOptions;
-  /** By `namespace/name`. */
+  /** The key is `namespace/name`. */
   readonly #activities = new Map<string, Activity>();
   #isStopped = false;
 

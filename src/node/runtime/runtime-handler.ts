@@ -1,4 +1,4 @@
-/** For runtimes with one way to run containers. Pure. */
+/** Runtimes with one way to run containers share this code, which is pure. */
 import { RuntimeError, type SandboxConfig } from "./types.ts";
 
 /** These isolate by namespaces and control groups, as every runtime of kubun does. */

@@ -130,7 +130,7 @@ export interface ImageStatus {
   readonly sizeBytes: number;
   /** Must not be removed to free space, because it cannot be pulled again. */
   readonly pinned: boolean;
-  /** As the image configuration says, e.g. `1000:1000`, `nobody` or empty. */
+  /** The user comes from the image configuration, e.g. `1000:1000`, `nobody` or empty. */
   readonly user: string;
   /** The ports that the image exposes, in ascending order. Absent if it has none, or the runtime does not tell. */
   readonly tcpPorts?: readonly number[];
@@ -172,7 +172,10 @@ export interface SandboxConfig {
   readonly hostNetwork: boolean;
   readonly hostPid: boolean;
   readonly hostIpc: boolean;
-  /** False: user 0 of the containers is an ordinary user of the host. Runtimes without that reject it with `Unsupported`. */
+  /**
+   * If `hostUsers` is false, user 0 of the containers is an ordinary user of the host. Runtimes without that reject it
+   * with `Unsupported`.
+   */
   readonly hostUsers: boolean;
   readonly shareProcessNamespace: boolean;
   /** CRI allows privileged containers only in sandboxes that say so. */
@@ -217,13 +220,12 @@ export interface ContainerConfig {
   /** Counts instances of the same container (restarts). */
   readonly attempt: number;
   readonly image: string;
-  /** Empty: the image's entry point. */
+  /** If `command` is empty, the image's entry point runs. */
   readonly command: readonly string[];
   readonly args: readonly string[];
   readonly workingDirectory: string;
   readonly env: readonly { readonly name: string; readonly value: string }[];
   readonly mounts: readonly Mount[];
-  /** Absent: none. */
   readonly imageMounts?: readonly ImageMount[];
   /** Id of a running container of the sandbox whose process namespace this container joins (CRI's `TARGET`). */
   readonly targetContainerId?: string;
@@ -253,7 +255,7 @@ export interface Mount {
   readonly isResolved?: boolean;
   readonly containerPath: string;
   readonly readOnly: boolean;
-  /** With `readOnly`: mounts below the path are read-only, too (KEP-3857). */
+  /** Together with `readOnly`, this field makes mounts below the path read-only, too (KEP-3857). */
   readonly isRecursiveReadOnly?: boolean;
   readonly propagation: "private" | "hostToContainer" | "bidirectional";
 }
@@ -274,7 +276,7 @@ export interface DeviceMapping {
   readonly readOnly?: boolean;
   /** Permission bits. Absent: every user of the container may use the device. */
   readonly mode?: number;
-  /** Absent: the container's user. */
+  /** The default is the container's user. */
   readonly uid?: number;
   readonly gid?: number;
 }
@@ -313,7 +315,7 @@ export interface HugePages {
   readonly bytes: number;
 }
 
-/** As control groups and CRI name a size: `64KB`, `2MB`, `1GB`. */
+/** Returns the name that control groups and CRI have for a size: `64KB`, `2MB`, `1GB`. */
 export function hugePageName(pageBytes: number): string {
   const power = Math.min(3, Math.floor(Math.log2(pageBytes) / 10));
   return `${pageBytes / 1024 ** power}${" KMG"[power]}B`;
@@ -323,7 +325,7 @@ export interface ContainerSecurity {
   readonly privileged: boolean;
   readonly allowPrivilegeEscalation: boolean;
   readonly readOnlyRootFilesystem: boolean;
-  /** Absent: the image's user. */
+  /** The default is the image's user. */
   readonly runAsUser?: number;
   readonly runAsUserName?: string;
   readonly runAsGroup?: number;
@@ -367,7 +369,10 @@ export interface ExecOptions {
   readonly command: readonly string[];
   readonly tty: boolean;
   readonly stdin: boolean;
-  /** For commands without input or terminal: the caller waits only so long, and needs no output before the exit. */
+  /**
+   * A command without input or terminal may have a timeout. The caller waits at most this long, and needs no output
+   * before the exit.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -388,7 +393,7 @@ export interface ProcessSession {
 
 export interface LogOptions {
   readonly follow: boolean;
-  /** Absent: from the beginning. */
+  /** If `tailLines` is absent, the log is read from its beginning. */
   readonly tailLines?: number;
   /** ms since the epoch; older records are left out. */
   readonly sinceMs?: number;

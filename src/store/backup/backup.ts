@@ -26,7 +26,7 @@ export interface Backup {
   readonly info: BackupInfo;
   readonly kvs: readonly KeyValue[];
   readonly leases: readonly { readonly id: number; readonly ttlSeconds: number }[];
-  /** By path below the data directory. */
+  /** The key is the path below the data directory. */
   readonly files: ReadonlyMap<string, Uint8Array>;
 }
 

@@ -25,7 +25,7 @@ export interface AuthorityRecord {
   readonly newest: string;
   /** Absent when no other authority is trusted. */
   readonly replacement?: Rotation;
-  /** From the first authority that was replaced to the newest. */
+  /** The proofs lead from the first authority that was replaced to the newest. */
   readonly successions: readonly RotationProof[];
 }
 
@@ -44,7 +44,7 @@ export interface Rotation {
   readonly without: readonly string[];
 }
 
-/** Whoever trusts `before` can trust `after`. Certificates or public keys, PEM. */
+/** A proof lets a node that trusts `before` trust `after`. Both are certificates or public keys in PEM. */
 export interface RotationProof {
   readonly before: string;
   readonly after: string;
@@ -92,7 +92,7 @@ export const authorityKey = (name: AuthorityName): string => authorityPrefix + n
 export const certificatesPrefix = "/kubun/certificates/";
 export const certificatesKey = (node: string): string => certificatesPrefix + node;
 
-/** Only of authorities that were replaced. */
+/** Only authorities that were rotated have a record. */
 export function readAuthorities(storage: Storage, serializable = false): Promise<readonly AuthorityRecord[]> {
   return readAll(storage, { key: authorityPrefix, rangeEnd: "/kubun/authorities0", serializable });
 }

@@ -86,7 +86,7 @@ export class TermElection implements Election {
     const isOver = (): boolean => this.#participant !== participant || this.#term !== term || this.#isElected;
     try {
       const modRevision = leaderKeyRevision(await participant.storage.txn(writeLeaderKey(term, participant.name)));
-      // Undefined: a leader of a later term has written the key. Raft will soon tell this member.
+      // The revision is undefined if a leader of a later term has written the key. Raft will soon tell this member.
       if (isOver() || modRevision === undefined) return;
       this.#isElected = true;
       participant.callbacks.onStartedLeading({ key: leaderKeyName, modRevision });

@@ -19,7 +19,7 @@ import {
 } from "./records.ts";
 import { tokenKey, tokenRefusal, type TokenRecord, type TokenRole, type TokenUser, withUse } from "./token.ts";
 
-/** Of the Node object of this name. */
+/** The state of the Node object that has a given name. */
 export type NodeState = "absent" | "ready" | "not ready";
 
 export interface JoinOptions {
@@ -60,7 +60,7 @@ export class JoinRefusal extends Error {
 /** Leases and certificates need clocks that agree. */
 const clockSkewMaxMs = 60_000;
 /**
- * After so many wrong tokens within the window, from any client, further wrong tokens are answered with
+ * After this many wrong tokens within the window, from any client, further wrong tokens are answered with
  * TooManyRequests.
  */
 const guessesMax = 20;

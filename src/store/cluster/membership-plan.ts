@@ -37,14 +37,14 @@ export interface MembershipStep {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
   readonly addresses: Readonly<Record<number, string>>;
-  /** For the log. */
+  /** The log shows this reason. */
   readonly why: string;
 }
 
 /** A server that was silent for longer is not made a voter: its process may be paused. */
 const aliveMs = 3_000;
 
-/** How many of so many servers vote: always an odd number. */
+/** Returns how many of `servers` vote, which is always an odd number. */
 export function votersWanted(servers: number, votersMax: number): number {
   const most = Math.min(servers, votersMax);
   return most % 2 === 0 ? Math.max(1, most - 1) : most;

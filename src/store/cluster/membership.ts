@@ -64,7 +64,7 @@ const entriesBehindMax = 1_000;
 export class MembershipReconciler {
   readonly #options: MembershipReconcilerOptions;
   #records = new Map<string, NodeRecord>();
-  /** By member id: the time of its last answer, on the monotonic clock. */
+  /** `#lastActiveMs` maps a member id to the time of its last answer, on the monotonic clock. */
   readonly #lastActiveMs = new Map<number, number>();
   #publishedServers: string | undefined;
   #isPublishing = false;

@@ -71,7 +71,7 @@ class BestAnswers {
   }
 }
 
-/** For the leader. */
+/** The prober runs on the leader. */
 export class NodeProber {
   readonly #options: ProbeOptions & { readonly leaderKey: LeaderKey };
   #count = 0;
@@ -142,7 +142,7 @@ export class NodeProber {
   }
 }
 
-/** For all servers: answers the requests of the leader. */
+/** The responder runs on all servers and answers the requests of the leader. */
 export class ProbeResponder {
   readonly #options: ProbeOptions;
   #watch: WatchHandle | undefined;

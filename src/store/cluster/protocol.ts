@@ -64,7 +64,10 @@ export const joinText = ({ token, node, nowMs }: Omit<JoinRequest, "proof">): st
 export interface PublicAuthorities {
   readonly authorities: Readonly<Partial<Record<AuthorityName, PublicAuthority>>>;
   readonly successions: readonly RotationProof[];
-  /** Of the cluster, the primary one first. A node that joins chooses its address by them. Default: IPv4. */
+  /**
+   * The IP families of the cluster, the primary one first. A node that joins chooses its address by them. The default
+   * is IPv4.
+   */
   readonly ipFamilies?: readonly IpFamily[];
 }
 
@@ -89,9 +92,9 @@ export interface RenewalRequest {
 export const renewalText = (name: string): string => `certificates of ${name}`;
 
 export interface Renewal {
-  /** For a worker: certificates by path below the data directory. */
+  /** A worker gets its certificates here, by path below the data directory. */
   readonly files: JoinAnswer["files"];
-  /** For a server: the same with the keys of all authorities, as JSON, encrypted for its node key. */
+  /** A server gets its certificates and the keys of all authorities here, as JSON, encrypted for its node key. */
   readonly sealed?: string;
 }
 
@@ -102,7 +105,7 @@ export interface JoinAnswer {
   readonly memberId: number;
   readonly settings: ClusterSettings;
   readonly servers: readonly ServerAddress[];
-  /** By path below the data directory: certificates, and for a server the CA keys. */
+  /** `files` holds certificates, and for a server the CA keys, by path below the data directory. */
   readonly files: Readonly<Record<string, string>>;
 }
 

@@ -32,7 +32,7 @@ export interface NodeRecord {
   readonly isEligible: boolean;
   /** The keys with which the node joined. Absent once it runs as a server, which issues its certificates itself. */
   readonly keys?: WorkerKeys;
-  /** Of a server that has started: its public key, for which the keys of authorities are encrypted. SPKI PEM. */
+  /** A server that has started has its public key here (SPKI, PEM). The keys of authorities are encrypted for it. */
   readonly nodeKey?: string;
 }
 
@@ -65,7 +65,10 @@ export async function readNode(
   return kvs[0] && decodeRecord<NodeRecord>(kvs[0]);
 }
 
-/** In order of names. `serializable`: from this replica, which may be behind the others. */
+/**
+ * Returns the records in the order of names. With `serializable`, they come from this replica, which may be behind the
+ * others.
+ */
 export async function readNodes(storage: Storage, serializable = false): Promise<readonly NodeRecord[]> {
   const { kvs } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd, serializable });
   return kvs.map((kv) => decodeRecord<NodeRecord>(kv));

@@ -1,9 +1,9 @@
-/** When the rotation of an authority takes its next step: as soon as all nodes have followed. Pure. */
+/** The rotation of an authority takes its next step as soon as all nodes have followed. The code is pure. */
 import type { AuthorityName, AuthorityRecord, NodeCertificates, Rotation, RotationStep } from "./authority-records.ts";
 import type { NodeRecord } from "./records.ts";
 
 export interface RotationPlan {
-  /** Undefined: it is not time yet. */
+  /** `next` is undefined if it is not time yet. */
   readonly next: RotationStep | "done" | undefined;
   /** The nodes that have not followed yet. */
   readonly waitingFor: readonly string[];

@@ -16,14 +16,14 @@ export interface JoinToken {
   readonly secret: string;
 }
 
-/** As stored under `tokenKey(id)`, as JSON. */
+/** A token as it is stored under `tokenKey(id)`, as JSON. */
 export interface TokenRecord {
   readonly id: string;
   readonly role: TokenRole;
-  /** Of the secret, hex. The secret has 128 random bits, so a fast hash is safe. */
+  /** The hash of the secret, in hexadecimal. The secret has 128 random bits, so a fast hash is safe. */
   readonly secretSha256: string;
   readonly createdMs: number;
-  /** 0: does not expire. */
+  /** With 0, the token does not expire. */
   readonly expiresMs: number;
   readonly description?: string;
   /** How many machines may join with it. Absent: any number. */

@@ -12,7 +12,7 @@ interface ObjectWithTimes {
 
 const decoder = new TextDecoder();
 
-/** Between `fromMs` and `toMs`; `fromMs` for deletions and for values that hold no time. */
+/** Returns a time between `fromMs` and `toMs`. Deletions, and values that hold no time, get `fromMs`. */
 export function estimateTimeOfChange(
   value: Uint8Array | undefined,
   { fromMs, toMs }: { readonly fromMs: number; readonly toMs: number },

@@ -81,7 +81,7 @@ export function readKeyValue(reader: ByteReader): KeyValue {
   return { key, value: reader.bytes(), createRevision, modRevision, version, lease };
 }
 
-/** Without the previous key-value: the receiver replays all events in order and knows it. */
+/** The previous key-value is left out: the receiver replays all events in order and knows it. */
 export function writeEvent(writer: ByteWriter, event: StorageEvent): void {
   writeKeyValue(writer, event.kv);
 }

@@ -12,7 +12,7 @@ export type CompactionPolicy =
   | { readonly type: "revisions"; readonly keep: number }
   | { readonly type: "never" };
 
-/** As kube-apiserver does with etcd. */
+/** kube-apiserver compacts etcd in the same way. */
 export const compactionPolicyDefault: CompactionPolicy = { type: "age", keepMs: 5 * 60_000 };
 
 /** Records per `keepMs`. History is kept for up to one interval longer than required. */

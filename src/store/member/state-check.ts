@@ -24,13 +24,13 @@ export interface StateDigest {
 }
 
 const everyEntriesDefault = 1_024;
-/** So many comparisons are kept; members that are further behind are not compared. */
+/** At most this many comparisons are kept. Members that are further behind are not compared. */
 const checkpointsMax = 16;
 
 export class StateCheck {
   readonly #options: StateCheckOptions;
   readonly #everyEntries: number;
-  /** By index: the digest of each member. */
+  /** `#digests` maps an index to the digest of each member. */
   readonly #digests = new Map<number, Map<MemberId, number>>();
 
   constructor(options: StateCheckOptions) {

@@ -6,7 +6,7 @@ export interface History {
   keeps(key: string): boolean;
   /** The newest revision at that revision or time. Rejects with HistoryError. */
   resolve(at: PointInTime): Promise<Moment>;
-  /** Like `Storage.range`, at a revision that `resolve` returned. */
+  /** Does the same as `Storage.range`, at a revision that `resolve` returned. */
   range(request: HistoryRangeRequest): Promise<HistoryRangeResponse>;
   /** The versions of one key, newest first. */
   versions(request: { readonly key: string; readonly limit: number }): Promise<readonly HistoryVersion[]>;
@@ -22,7 +22,7 @@ export interface Moment {
 
 export interface HistoryRangeRequest {
   readonly key: string;
-  /** Absent: only `key`. Otherwise the half-open interval. */
+  /** If `rangeEnd` is absent, only `key` is read. Otherwise the range is the half-open interval. */
   readonly rangeEnd?: string;
   readonly revision?: number;
   readonly limit?: number;

@@ -17,7 +17,7 @@ export class LeaseClock {
     this.#deadlines.clear();
   }
 
-  /** At least 0; undefined for an unknown lease. */
+  /** Returns at least 0, or undefined for an unknown lease. */
   remainingMs(id: number, nowMs: number): number | undefined {
     const deadline = this.#deadlines.get(id);
     return deadline === undefined ? undefined : Math.max(0, deadline - nowMs);

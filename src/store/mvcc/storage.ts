@@ -40,7 +40,7 @@ export interface LeaseTimeToLive {
   /** Remaining time. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
-  /** In key order. */
+  /** The keys are sorted. */
   readonly keys: readonly string[];
 }
 
@@ -51,13 +51,16 @@ export interface KeyValue {
   readonly modRevision: number;
   /** 1 at creation, +1 per change. */
   readonly version: number;
-  /** 0: no lease. */
+  /** 0 means that the key has no lease. */
   readonly lease: number;
 }
 
 export interface RangeRequest {
   readonly key: string;
-  /** Absent: only `key`. `"\0"`: all keys ≥ `key`. Otherwise the half-open interval [key, rangeEnd). */
+  /**
+   * If `rangeEnd` is absent, the range is only `key`. With `"\0"` it is all keys ≥ `key`. Otherwise it is the half-open
+   * interval [key, rangeEnd).
+   */
   readonly rangeEnd?: string;
   /** Absent or 0: the newest. */
   readonly revision?: number;

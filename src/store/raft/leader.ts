@@ -221,7 +221,7 @@ function tellCommit(state: RaftState, member: MemberId, progress: Progress): voi
   progress.sentCommit = commit;
 }
 
-/** At most the member's matching index: entries above it may differ from the leader's. */
+/** Returns at most the member's matching index: entries above it may differ from the leader's. */
 function commitFor(state: RaftState, progress: Progress): number {
   return Math.min(progress.match, state.log.committed);
 }

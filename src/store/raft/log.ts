@@ -71,7 +71,7 @@ export class RaftLog {
     return this.#stable;
   }
 
-  /** In force: the newest, committed or not. */
+  /** The configuration in force is the newest, committed or not. */
   get configuration(): Configuration {
     return this.#changes.at(-1)!.configuration;
   }

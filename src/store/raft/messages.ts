@@ -1,7 +1,7 @@
 /** Messages between members, log entries and the hard state. Member ids are positive. */
 
 export type MemberId = number;
-/** In place of a leader, a vote or a transfer target. */
+/** This id stands for no leader, no vote or no transfer target. */
 export const none: MemberId = 0;
 
 export interface Entry {

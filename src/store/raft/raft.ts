@@ -43,7 +43,7 @@ export interface Persist {
   /** They replace all durable entries from the first one's index on. */
   readonly entries: readonly Entry[];
   readonly hardState: HardState;
-  /** To be sent once all this is durable. */
+  /** The messages must be sent only once all this is durable. */
   readonly messages: readonly Message[];
 }
 
@@ -53,7 +53,7 @@ export interface DurableState {
   readonly snapshot: SnapshotMeta | undefined;
   /** Entries after the snapshot. */
   readonly entries: readonly Entry[];
-  /** In force when there is no snapshot. */
+  /** This configuration is in force when there is no snapshot. */
   readonly configuration: Configuration;
   /** The disk may have lost writes that it had confirmed, see recovery.ts. */
   readonly mayLack?: boolean;
@@ -73,7 +73,7 @@ export interface RaftStatus {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** In force: of the newest entry that has one, committed or not. */
+  /** The configuration in force is that of the newest entry that has one, committed or not. */
   readonly configuration: Configuration;
   readonly configurationIndex: number;
   /** Target of a running leadership transfer. */
@@ -164,7 +164,7 @@ export class Raft {
     return this.#state.recovery !== undefined;
   }
 
-  /** In force: of the newest entry that has one, committed or not. */
+  /** The configuration in force is that of the newest entry that has one, committed or not. */
   get configuration(): Configuration {
     return this.#state.log.configuration;
   }

@@ -66,7 +66,7 @@ export interface Recovery {
 
 export interface RaftState {
   readonly options: RaftOptions;
-  /** Also knows the configuration in force. */
+  /** The log also knows the configuration in force. */
   readonly log: RaftLog;
   /** The newest durable snapshot; sent to members that need dropped entries. */
   snapshot: SnapshotMeta | undefined;
@@ -84,7 +84,7 @@ export interface RaftState {
   readonly votes: Map<MemberId, boolean>;
   /** Follower: up to here, this run has the same log as the leader of this term. */
   agreed: number;
-  /** Undefined: this member remembers everything that it has promised. */
+  /** `recovery` is undefined if this member remembers everything that it has promised. */
   recovery: Recovery | undefined;
 
   /** Leader: by member. Includes this member, even after its removal. */

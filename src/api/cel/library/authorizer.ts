@@ -67,7 +67,7 @@ class GroupCheck extends Step {
   }
 }
 
-/** Also the variable `authorizer.requestResource`. */
+/** The variable `authorizer.requestResource` has this type, too. */
 export class ResourceCheck extends Step {
   readonly typeName = "kubernetes.authorization.ResourceCheck";
   readonly authorizer: Authorizer;

@@ -96,7 +96,7 @@ function toDouble(value: Value, clause: string): number {
   return refuse(`${clause} clause can only be used on doubles, was given ${typeName(value)}`);
 }
 
-/** With commas between thousands: `1,234.50`. */
+/** Formats the number with commas between thousands: `1,234.50`. */
 function fixed(value: number, precision: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? "NaN" : value > 0 ? "∞" : "-∞";
   return value.toLocaleString("en-US", { minimumFractionDigits: precision, maximumFractionDigits: precision });

@@ -49,7 +49,7 @@ const sumOfDoubles = sum(isDouble, (a, b) => a + b, 0);
 const sumOfUints = sum(isUint, (a, b) => toUint(a.value + b.value), new Uint(0n));
 const sumOfDurations = sum(isDuration, (a, b) => new Duration(toInt(a.nanos + b.nanos)), new Duration(0n));
 
-/** For lists whose element type is not known. The first element decides how to add. */
+/** Adds up a list whose element type is not known. The first element decides how to add. */
 function sumOf(list: List, budget: Budget): Value {
   const [first = 0n] = list;
   if (isDouble(first)) return sumOfDoubles(list, budget);

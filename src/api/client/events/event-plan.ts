@@ -75,7 +75,7 @@ export class EventMemory {
     return { type: "count", identity, message, ...written, count: written.count + 1 };
   }
 
-  /** After a write: the next event of this identity raises the count of that Event. */
+  /** Remembers a write, so that the next event of this identity raises the count of that Event. */
   remember(identity: string, written: Written): void {
     this.#written.set(identity, written);
   }

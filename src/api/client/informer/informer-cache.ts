@@ -38,7 +38,7 @@ export class InformerCache<T extends KubeObject> {
     return Array.from(index.members.get(value) ?? [], (slot) => this.#objects.at(slot)!);
   }
 
-  /** For an ADDED or MODIFIED event. Without changes if the cache has this version already. */
+  /** Applies an ADDED or MODIFIED event. Returns no changes if the cache has this version already. */
   put(object: T): readonly InformerChange<T>[] {
     shared(object);
     const key = keyOf(object);

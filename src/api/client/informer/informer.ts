@@ -13,7 +13,7 @@ export interface InformerOptions<T extends KubeObject> {
   readonly client: Client;
   readonly world: World;
   readonly resource: ResourceReference<T>;
-  /** Absent: all namespaces. */
+  /** If `namespace` is absent, all namespaces are included. */
   readonly namespace?: string;
   readonly labelSelector?: string;
   readonly fieldSelector?: string;
@@ -30,7 +30,8 @@ export interface RunningInformer<T extends KubeObject> extends Informer<T> {
   /** Ends watch and timers for good. The copy can still be read; subscribers get no more changes. */
   stop(): void;
   /**
-   * For a kind that is served no longer: stops when the server ends the watch, so no change is missed. Resolves then.
+   * Stops the informer of a kind that is served no longer, when the server ends the watch, so no change is missed.
+   * Resolves then.
    */
   retire(): Promise<void>;
 }

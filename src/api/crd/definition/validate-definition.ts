@@ -140,7 +140,7 @@ function validateParts(versions: Versions, old: Versions): FieldError[] {
   ];
 }
 
-/** In steps of a CEL budget: about 2 s. */
+/** The unit is a step of a CEL budget. The limit takes about 2 s. */
 const patternCostMax = 4_000_000;
 
 /** The cost to compile all patterns. */
@@ -221,7 +221,7 @@ function validatePreservation(next: CustomResourceDefinition, old: CustomResourc
   return [invalidValue("spec.preserveUnknownFields", true, detail)];
 }
 
-/** Only reports an error if the approval changed. */
+/** Reports an error only if the approval changed. */
 function validateApproval(next: CustomResourceDefinition, old: CustomResourceDefinition | undefined): FieldError[] {
   const approval = approvalOf(next.spec.group ?? "", next.metadata.annotations);
   const before = old && approvalOf(old.spec.group ?? "", old.metadata.annotations);

@@ -27,7 +27,7 @@ export const storageBytes = (amounts: Readonly<Record<string, string>> | undefin
 
 type CsiVolume = Pick<CSIPersistentVolumeSource, "driver" | "volumeHandle">;
 
-/** As in `volumesInUse` and `volumesAttached` of a Node. */
+/** Returns the name that `volumesInUse` and `volumesAttached` of a Node use. */
 export const uniqueVolumeName = ({ driver, volumeHandle }: CsiVolume): string =>
   `kubernetes.io/csi/${driver}^${volumeHandle}`;
 

@@ -36,7 +36,7 @@ export interface GatewayFacts extends GatewayObjects {
   readonly userOfPort: (port: number) => string | undefined;
   /** Why the Secret has no certificate. Undefined: it has one. */
   readonly problemOfSecret: (key: string) => string | undefined;
-  /** Among Ingresses. */
+  /** Returns the owner of a host among Ingresses. */
   readonly ownerOfHost: (host: string) => HostOwner | undefined;
 }
 

@@ -8,12 +8,12 @@ import { Unsupported } from "./unsupported.ts";
 type Match = Pick<Route, "path" | "method" | "headers" | "query">;
 type Compile = (text: string) => Pattern;
 
-/** Of all regular expressions of one object. Some hundred usual ones. */
+/** The limit applies to all regular expressions of one object together. It allows some hundred usual ones. */
 const costMax = 50_000;
 /** Plans are made often, and most objects are the same as in the last one. */
 const known = new WeakMap<GatewayRoute, readonly (readonly Match[])[] | Unsupported>();
 
-/** For each rule. Throws Unsupported. */
+/** Returns the matches of each rule. Throws Unsupported. */
 export function matchesOf(kind: "HTTPRoute" | "GRPCRoute", object: GatewayRoute): readonly (readonly Match[])[] {
   const result = known.get(object) ?? tryMatchesOf(kind, object);
   known.set(object, result);
@@ -84,7 +84,7 @@ function pathOfCall(
 const inLowerCase = (matches: readonly NamedValueMatch[] = []): readonly NamedValueMatch[] =>
   matches.map((each) => ({ ...each, name: each.name.toLowerCase() }));
 
-/** Of several conditions for one name, the first counts. */
+/** If one name has several conditions, the first counts. */
 function valuesOf(matches: readonly NamedValueMatch[] = [], compile: Compile): readonly ValueMatch[] | undefined {
   const found = new Map<string, ValueMatch>();
   for (const { type = "Exact", name, value } of matches) {

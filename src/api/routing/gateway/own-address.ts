@@ -7,7 +7,7 @@ import { familiesOf, fnv1a32, isControlledBy, newControllerRef, nodeAddressOf } 
 import type { Node, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 
-/** Of the API (GEP-1762), for what belongs to a Gateway. */
+/** The Gateway API (GEP-1762) puts this label on objects that belong to a Gateway. */
 const gatewayLabel = "gateway.networking.k8s.io/gateway-name";
 const lengthMax = 63;
 

@@ -19,18 +19,18 @@ import { type JudgedRules, judgeRules, type RouteKindName, type RuleRoute } from
 export interface GatewayPlan {
   /** What the nodes listen on, by port. */
   readonly ports: ReadonlyMap<number, PlannedPort>;
-  /** By host: what Gateways have on the addresses of the nodes. */
+  /** `owners` holds the hosts that Gateways have on the addresses of the nodes. */
   readonly owners: ReadonlyMap<string, HostOwner>;
   readonly gateways: readonly PlannedGateway[];
   readonly routes: readonly PlannedRoute[];
 }
 
 export interface PlannedPort {
-  /** Of the listener. Differs from that of the nodes for a Gateway with an address of its own. */
+  /** This is the port of the listener. It differs from that of the nodes for a Gateway with an address of its own. */
   readonly port: number;
   readonly isSecure: boolean;
   readonly routes: readonly Route[];
-  /** Of two for the same host, the first counts. */
+  /** If two certificates are for the same host, the first counts. */
   readonly certificates: readonly RouteCertificate[];
 }
 
@@ -73,7 +73,7 @@ interface OpenPort extends PlannedPort {
 }
 
 interface Listener extends JudgedListener {
-  /** Undefined: it gets no requests, or the Service of its Gateway is too new. */
+  /** `open` is undefined if the listener gets no requests, or the Service of its Gateway is too new. */
   readonly open: OpenPort | undefined;
   readonly hasOwnAddress: boolean;
   attachedRoutes: number;
@@ -84,9 +84,9 @@ class Planner {
   readonly ports = new Map<number, OpenPort>();
   readonly claims: HostClaims;
   readonly #facts: GatewayFacts;
-  /** By the key of the Gateway. */
+  /** The key is that of the Gateway. */
   readonly #listeners = new Map<string, readonly Listener[]>();
-  /** Of the ports that Gateways share. */
+  /** `#protocols` holds the protocols of the ports that Gateways share. */
   readonly #protocols = new Map<number, string>();
 
   /** The first route with each match, by port, host and match. */

@@ -16,7 +16,7 @@ import { type Finding, finding, type GatewayFacts, isGranted } from "./facts.ts"
 import { matchesOf } from "./matches.ts";
 import { Unsupported } from "./unsupported.ts";
 
-/** Without what the listener decides. */
+/** A route without the fields that the listener decides. */
 export type RuleRoute = Omit<Route, "host" | "needsTls">;
 
 export interface JudgedRules {
@@ -65,7 +65,7 @@ export function judgeRules(kind: RouteKindName, object: GatewayRoute, facts: Gat
   }
 }
 
-/** Of a single backend. */
+/** Returns the header filters of a single backend. */
 function headerFiltersOf({
   filters = [],
 }: BackendReference): Pick<WeightedBackend, "requestHeaders" | "responseHeaders"> {

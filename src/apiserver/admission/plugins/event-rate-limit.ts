@@ -9,7 +9,7 @@ import type { Event as NewEvent } from "#api/types/events.v1.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { TokenBuckets } from "../../token-buckets.ts";
 
-/** By type: what has a rate of its own. */
+/** Each type of limit has a key, and each key has a rate of its own. */
 const keys = {
   Server: () => "",
   Namespace: ({ namespace }) => namespace,

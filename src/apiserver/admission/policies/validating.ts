@@ -27,7 +27,7 @@ type ValidatingPolicy = BoundPolicy<
   CompiledValidatingPolicy
 >;
 
-/** For one audit annotation. */
+/** The limit applies to each audit annotation. */
 const annotationLengthMax = 10 * 1024;
 const auditedFailuresMax = 50;
 

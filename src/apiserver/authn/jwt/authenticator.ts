@@ -27,7 +27,7 @@ interface Verified {
   readonly expiresMs: number;
 }
 
-/** As upstream. */
+/** Upstream remembers a token equally long. */
 const rememberMs = 10_000;
 const cacheOptions = { name: "jwt-tokens", bytesMax: 16 * 1024 * 1024 };
 

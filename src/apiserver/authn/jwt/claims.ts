@@ -84,7 +84,10 @@ export function userReader(of: JwtIssuer): ReadUser {
   };
 }
 
-/** For all expressions about a token: 0.1 s. The owner of a token may have chosen how large its claims are. */
+/**
+ * The limit applies to all expressions about a token, and takes 0.1 s. The owner of a token may have chosen how large
+ * its claims are.
+ */
 const stepsMax = 1_000_000;
 
 class Evaluation {

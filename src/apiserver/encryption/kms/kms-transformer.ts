@@ -29,7 +29,7 @@ export interface SealedSeed {
 
 interface WriteSeed extends SealedSeed {
   readonly cipher: Cipher;
-  /** Of the monotonic clock. Afterwards nothing is encrypted until the plugin confirms the key. */
+  /** The time is that of the monotonic clock. Afterwards nothing is encrypted until the plugin confirms the key. */
   readonly expiresMs: number;
 }
 
@@ -92,7 +92,7 @@ export class KmsTransformer implements Transformer {
     this.#stop();
   }
 
-  /** Undefined: the plugin is healthy. */
+  /** The problem is undefined while the plugin is healthy. */
   get problem(): string | undefined {
     return this.#problem;
   }

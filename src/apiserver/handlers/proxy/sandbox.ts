@@ -1,7 +1,9 @@
 /** Pages of tenants are served on the origin of the dashboard. A browser must not let them act in that origin. */
 import { anonymous, type RequestContext } from "../../context.ts";
 
-/** Without `allow-same-origin`: the page can read no storage of the origin and register no service worker. */
+/**
+ * The policy lacks `allow-same-origin`, so the page can read no storage of the origin and register no service worker.
+ */
 const sandbox = "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads";
 
 /**

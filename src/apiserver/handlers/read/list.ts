@@ -88,7 +88,7 @@ async function continueList(request: ListRequest, limit: number, token: string):
 }
 
 interface ListAt {
-  /** 0: the current revision. */
+  /** 0 stands for the current revision. */
   readonly revision: number;
   readonly limit: number;
   /** Relative to the prefix of the resource. Empty: from the beginning. */

@@ -132,7 +132,7 @@ const selected = (selection: Selection, entries: readonly CacheEntry[]): readonl
 type StoredStart =
   { readonly entries: readonly CacheEntry[]; readonly events?: undefined } | { readonly events: readonly CacheEvent[] };
 
-/** Undefined: the resourceVersion is older than the window. */
+/** Returns undefined if the resourceVersion is older than the window. */
 function startOf({ cache, selection }: WatchRequest, parameters: WatchParameters): StoredStart | undefined {
   const resource = cache.resource(selection.definition);
   const { resourceVersion, isUnset, sendsInitialEvents, declinesInitialEvents } = parameters;

@@ -74,7 +74,8 @@ export function objectOf({ versions, definition }: Served, stored: Stored): Kube
 }
 
 /**
- * For clients of this process: without managedFields and, where no conversion is needed, one object for all of them.
+ * Returns the object for clients in this process. It has no managedFields. Where no conversion is needed, all clients
+ * get the same object.
  */
 export function localObjectOf(served: Served, stored: Stored): DeepReadonly<KubeObject> {
   if (stored.revision > 0 && served.versions.isStorage(served.definition)) return decodeWithoutOwners(stored);
@@ -131,7 +132,7 @@ export function watchEncoders(options: FormOptions): WatchEncoders {
   }
 }
 
-/** For watchers in this process: all of them get the same objects, and nothing is encoded. */
+/** Returns the encoders for watchers in this process. All of them get the same objects, and nothing is encoded. */
 export function localEncoders(served: Served): WatchEncoders {
   const { definition } = served;
   const event = (type: WatchEventType, object: object): LocalEvent => ({ type, object: object as KubeObject });
@@ -151,7 +152,7 @@ export function localEncoders(served: Served): WatchEncoders {
 /** How a client wants its objects. */
 export interface ObjectFormat extends Negotiated {
   readonly includeObject: IncludeObject;
-  /** For ages in tables. */
+  /** Ages in tables are relative to this time. */
   readonly nowMs: number;
   readonly isIndented: boolean;
 }

@@ -9,7 +9,7 @@ export interface DocumentForm {
   readonly form: ObjectForm;
   readonly isList: boolean;
   readonly includeObject: IncludeObject;
-  /** For ages in tables. */
+  /** Ages in tables are relative to this time. */
   readonly nowMs: number;
 }
 

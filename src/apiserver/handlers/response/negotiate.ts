@@ -36,21 +36,21 @@ export const streamContentTypes: Readonly<Record<Encoding, string>> = {
   protobuf: `${protobufMediaType};stream=watch`,
 };
 
-/** For objects and lists of objects. */
+/** Chooses the format for objects and lists of objects. */
 export function negotiate(header: string | null, offer: Offer): Negotiated {
   const found = firstAccepted(header, offer, encodings);
   if (found === undefined) throw notAcceptable(encodings.map((each) => contentTypes[each]));
   return found;
 }
 
-/** For watches. */
+/** Chooses the format for watches. */
 export function negotiateStream(header: string | null, hasProtobuf: boolean): Negotiated {
   const found = firstAccepted(header, { isList: false, hasProtobuf }, streamEncodings);
   if (found === undefined) throw notAcceptable(streamEncodings.map((each) => `${contentTypes[each]};stream=watch`));
   return found;
 }
 
-/** For documents of built-in kinds that have only one form. */
+/** Chooses the encoding for documents of built-in kinds that have only one form. */
 export function negotiateEncoding(header: string | null): Encoding {
   const encoding = acceptedEncoding(header, true);
   if (encoding === undefined) throw notAcceptable(encodings.map((each) => contentTypes[each]));
@@ -77,7 +77,7 @@ function firstAccepted(header: string | null, offer: Offer, among: readonly Enco
   return undefined;
 }
 
-/** By quality, then in the order of the header. Without a header everything is accepted. */
+/** Sorts the media types by quality, then in the order of the header. Without a header everything is accepted. */
 export function parseAccept(header: string | null): readonly MediaType[] {
   if (header === null || header.trim() === "") return [{ type: "*/*", parameters: {} }];
   return header

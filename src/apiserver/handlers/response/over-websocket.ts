@@ -8,7 +8,7 @@ import { acceptKeyOf, createWebSocket, type WebSocketConnection } from "#lib/web
 import type { RequestContext } from "../../context.ts";
 import type { Tunnel } from "../../types.ts";
 
-/** Undefined: the client gets the response as it is. */
+/** Returns undefined if the client gets the response as it is. */
 export async function overWebSocket(
   { request, info }: RequestContext,
   response: Response,

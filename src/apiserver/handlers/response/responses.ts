@@ -197,7 +197,7 @@ function bytesResponse(
   return new Response(body, { status: code, headers: { ...headers, "content-length": String(length) } });
 }
 
-/** To copy a longer response at once would hold up other requests. */
+/** Longer responses are streamed, because copying one at once would hold up other requests. */
 const streamedBytesMin = 8 * 1024 * 1024;
 const streamChunkBytes = 512 * 1024;
 

@@ -87,7 +87,7 @@ async function readObject<T extends KubeObject>(
 /** See `delete-unreadable.ts`. */
 export const unsafeOption = "ignoreStoreReadErrorWithClusterBreakingPotential";
 
-/** From the body. The query has the options that the body leaves out. */
+/** Reads the options from the body. The query has the options that the body leaves out. */
 export async function decodeDeleteOptions(context: RequestContext): Promise<DeleteOptions> {
   const bytes = await readAuditedBody(context);
   const contentType = context.request.headers.get("content-type");

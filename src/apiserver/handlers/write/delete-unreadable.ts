@@ -15,7 +15,7 @@ import { unsafeOption } from "./decode.ts";
 const verb = "unsafe-delete-ignore-read-errors";
 const others = ["gracePeriodSeconds", "preconditions", "orphanDependents", "propagationPolicy", "dryRun"] as const;
 
-/** False: the object is readable, or there is none. Then it is deleted as usual. */
+/** Resolves with false if the object is readable, or there is none. Then it is deleted as usual. */
 export async function deleteUnreadable(request: ResourceRequest, options: DeleteOptions): Promise<boolean> {
   const { parts, context, definition, info } = request;
   const other = others.find((name) => options[name] !== undefined);

@@ -50,7 +50,7 @@ function sharedMembers(next: KubeObject, current: KubeObject): Partial<KubeObjec
   return Object.fromEntries(Object.entries(next).filter(([name, value]) => value === present[name]));
 }
 
-/** For kinds that are not stored (Scale). Sets no defaults. */
+/** Reads a patch for a kind that is not stored (Scale). Sets no defaults. */
 export async function readPatchOf<T extends Partial<KubeObject>>(
   context: RequestContext,
   type: TypeReference,

@@ -24,7 +24,7 @@ export interface QuotaWrite {
 export class QuotaLedger {
   readonly #storage: Storage;
   readonly #quotas: ResourceCache | undefined;
-  /** By namespace. */
+  /** Each namespace has a lock. */
   readonly #locks = new KeyedLock();
 
   /** `quotas`: undefined if ResourceQuotas are not served. */

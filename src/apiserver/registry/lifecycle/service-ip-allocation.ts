@@ -27,7 +27,7 @@ import { encodeText } from "../stored.ts";
 export interface ServiceLifecycleOptions {
   readonly storage: Storage;
   readonly world: Pick<World, "clock" | "random">;
-  /** Of the cluster, the primary one first. */
+  /** The cluster has these IP families. The primary one is first. */
   readonly families: readonly IpFamily[];
   /** The ranges of the cluster, and after them those of further ServiceCIDRs. */
   readonly clusterIps: () => readonly Cidr[];
@@ -38,7 +38,7 @@ export interface ServiceLifecycleOptions {
 const reservedOffsets: ReadonlySet<number> = new Set([0, 1, 10]);
 /** After this many random choices were taken, the free values are read from the store. */
 const drawsMax = 4;
-/** Of a larger range, only so many addresses are chosen. Services can ask for all others. */
+/** At most this many addresses of a range are chosen automatically. Services can ask for all others. */
 const rangeSizeMax = 2 ** 32;
 
 export function serviceLifecycle(options: ServiceLifecycleOptions): LifecycleRules {

@@ -6,7 +6,7 @@ import type { KubeObject } from "#api/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
 export class PartSharing {
-  /** By uid of the owner: its newest object, whose times are the most likely to be equal. */
+  /** The key is the uid of an owner. The value is its newest object, whose times are the most likely to be equal. */
   readonly #latest = new Cache<string, { readonly object: KubeObject; readonly bytes: number }>({
     name: "objects-by-owner",
     bytesMax: 6 * 1024 * 1024,
@@ -58,7 +58,7 @@ function sharedList(value: unknown[], model: unknown[]): unknown[] {
   return isEqual ? model : value;
 }
 
-/** Also for strings: two equal strings take the memory of two. */
+/** Strings are shared too, because two equal strings take the memory of two. */
 function sharedPart(value: unknown, model: unknown): unknown {
   if (value === model) return model;
   const isPair = typeof value === "object" && typeof model === "object" && value !== null && model !== null;

@@ -26,8 +26,8 @@ const decoded = new Cache<Uint8Array, Decoded>({
 const sharing = new PartSharing();
 
 /**
- * As `encodeStored`. The object becomes the one that `decodeShared` returns for these bytes: the caller must not change
- * it any more.
+ * Encodes as `encodeStored` does. The object becomes the one that `decodeShared` returns for these bytes: the caller
+ * must not change it any more.
  */
 export function encodeShared(object: KubeObject): Uint8Array {
   const value = encodeStored(object);
@@ -41,7 +41,7 @@ export function rememberDecoded(value: Uint8Array, object: KubeObject): void {
   decoded.set(value, { object, withoutOwners: undefined });
 }
 
-/** As `decodeStored`, but one object for all readers. */
+/** Decodes as `decodeStored` does, but all readers get the same object. */
 export function decodeShared(stored: Stored): DeepReadonly<KubeObject> {
   return shared(atRevision(stored, decode(stored).object));
 }

@@ -122,7 +122,7 @@ function openAccessLog(world: World, { accessLogPath: path }: NodeConfig): Acces
   return new AccessLog(world, path === "-" ? standardOutput : new LogFile({ path, ...rotation, log: world.log }));
 }
 
-/** For hosts without a certificate. Browsers warn of it. */
+/** Makes the certificate for hosts that have none. Browsers warn of it. */
 async function ownCertificate(nowMs: number): Promise<{ readonly cert: string; readonly key: string }> {
   const commonName = "kubun: no certificate for this host";
   const authority = await createAuthority({ commonName, nowMs, validDays: 3650 });

@@ -65,8 +65,8 @@ export class PeerRoutes {
 }
 
 /**
- * In order of ranges. The way to a range uses its own IP family if both machines have an address of that family, and else
- * the other one. Nodes with a loopback address are on this machine and need no route.
+ * Returns the peers in the order of their ranges. The way to a range uses its own IP family if both machines have an
+ * address of that family, and else the other one. Nodes with a loopback address are on this machine and need no route.
  */
 export function peersOf(nodes: Iterable<Node>, own: string): readonly PeerNode[] {
   const { self: [self] = [], others = [] } = Object.groupBy(nodes, ({ metadata }) =>

@@ -7,7 +7,7 @@ import { localNetwork } from "../hosts.ts";
 import type { Provider } from "../provider.ts";
 import { joinArguments, type ProviderSettings, quote, run, startScript, stopScript } from "./join.ts";
 
-/** Also the name of the table of nf_tables. */
+/** The table of nf_tables has the same name. */
 const bridge = "kubun-local";
 
 type Settings = Pick<ProviderSettings, "folder" | "agentCommand">;
@@ -36,7 +36,7 @@ export function localProvider(settings: ProviderSettings): Provider {
   };
 }
 
-/** For `agent reset`. */
+/** `agent reset` calls this function. */
 export async function removeLocalMachines(settings: Settings): Promise<void> {
   if (!existsSync(machinesIn(settings))) return;
   const machines = readdirSync(machinesIn(settings)).map((name) => removeScript(settings, name));

@@ -82,8 +82,8 @@ export interface ClientApproval {
 }
 
 /**
- * For the client certificate of a kubelet: requested by the node itself (renewal), or for a node by a user with that
- * right (join).
+ * Returns the approvals for the client certificate of a kubelet. The node itself requests it (renewal), or a user with
+ * that right does (join).
  */
 export function clientApprovals(
   request: CertificateSigningRequest,
@@ -103,8 +103,8 @@ export function clientApprovals(
 }
 
 /**
- * Why a request for the certificate of a node waits for an administrator. Whoever has the right to add nodes must not be
- * able to take the place of one.
+ * Says why a request for the certificate of a node waits for an administrator. A user with the right to add nodes must
+ * not be able to take the place of one.
  */
 export function takeoverProblem(
   request: CertificateSigningRequest,

@@ -11,7 +11,7 @@ export function planRules(role: ClusterRole, all: Iterable<ClusterRole>): Policy
       metadata.name !== role.metadata.name && selectors.some((each) => selectorMatches(each, metadata.labels ?? {})),
   );
   const rules: PolicyRule[] = [];
-  // In a fixed order, so that equal roles give equal rules.
+  // The order is fixed, so that equal roles give equal rules.
   for (const each of matching.sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1))) {
     for (const rule of each.rules ?? []) {
       if (!rules.some((known) => semanticallyEqual(known, rule))) rules.push(rule);

@@ -2,10 +2,10 @@
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
-/** On the workload: a checksum for each source, as JSON. */
+/** This annotation of the workload holds a checksum for each source, as JSON. */
 export const checksumsAnnotation = "kubun.dev/config-checksums";
 
-/** By source: `ConfigMap/name` or `Secret/name`. */
+/** The key is the source: `ConfigMap/name` or `Secret/name`. */
 export type Checksums = Readonly<Record<string, string>>;
 
 /** Sources of environment variables and of volumes. Secrets for pulling images do not reach the containers. */

@@ -51,7 +51,7 @@ function establishment(
 
 interface Acceptance {
   readonly names: CustomResourceDefinitionNames;
-  /** For the last name that another definition has. */
+  /** The condition reports the last name that another definition has. */
   readonly conflict: CustomResourceDefinitionCondition | undefined;
 }
 

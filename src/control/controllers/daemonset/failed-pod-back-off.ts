@@ -14,7 +14,7 @@ interface Pause {
 
 export class FailedPodBackOff {
   readonly #clock: Clock;
-  /** By key of the DaemonSet, then by node. */
+  /** The outer key is that of the DaemonSet, and the inner key is the node. */
   readonly #pauses = new Map<string, Map<string, Pause>>();
 
   constructor(clock: Clock) {

@@ -14,7 +14,7 @@ export interface DaemonSetFacts {
   readonly nodes: readonly Node[];
   /** Pods that the DaemonSet controls, terminating ones included. */
   readonly pods: readonly Pod[];
-  /** Of the current template. */
+  /** The revision of the current template. */
   readonly update: ControllerRevision;
   readonly nowMs: number;
   /** Whether the back-off after a failure on this node is over. */

@@ -42,7 +42,6 @@ export interface DeploymentFacts {
   readonly deployment: Deployment;
   /** Controlled by the Deployment. */
   readonly replicaSets: readonly ReplicaSet[];
-  /** By the uid of the ReplicaSet. */
   readonly podsOf: (replicaSetUid: string) => readonly Pod[];
   readonly nowMs: number;
 }

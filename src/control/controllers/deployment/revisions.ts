@@ -9,7 +9,7 @@ import { compareAge, desiredReplicasAnnotation, maxReplicasAnnotation } from "./
 const hashLabel = "pod-template-hash";
 export const revisionAnnotation = "deployment.kubernetes.io/revision";
 export const revisionHistoryAnnotation = "deployment.kubernetes.io/revision-history";
-/** On a ReplicaSet: `step-N` or `failed` (`trial.ts`). */
+/** This annotation of a ReplicaSet is `step-N` or `failed` (`trial.ts`). */
 export const trialAnnotation = "kubun.dev/trial";
 
 /** Annotations that are about the Deployment itself, and are not copied to its ReplicaSets. */

@@ -88,7 +88,8 @@ export function sizesOfOld(deployment: Deployment, current: ReplicaSet, old: rea
 }
 
 /**
- * After a change of `spec.replicas`, or while paused: the ReplicaSets are scaled, and the roll-out makes no progress.
+ * Plans the sizes after a change of `spec.replicas`, or while paused. The ReplicaSets are scaled, and the roll-out
+ * makes no progress.
  */
 export function sizesForScaling(
   deployment: Deployment,

@@ -19,7 +19,7 @@ export interface SlicePlan {
 export interface Group {
   readonly addressType: EndpointSlice["addressType"];
   readonly ports: readonly EndpointPort[];
-  /** By `endpointId`. */
+  /** The key is `endpointId`. */
   readonly endpoints: Map<string, Endpoint>;
 }
 

@@ -10,7 +10,7 @@ export const mirroredBy = "endpointslicemirroring-controller.k8s.io";
 const skipLabel = "endpointslice.kubernetes.io/skip-mirror";
 /** Such objects are no endpoints: clients once used them to elect a leader. */
 const leaderAnnotation = "control-plane.alpha.kubernetes.io/leader";
-/** Of each subset. Further ones are left out. */
+/** A subset has at most this many addresses. Further ones are left out. */
 const addressesMax = 1000;
 
 /** Services with a selector have slices of their own. */

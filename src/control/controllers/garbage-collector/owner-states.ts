@@ -51,7 +51,7 @@ export class OwnerStates {
     return this.#resources.get(idOf({ group, kind }));
   }
 
-  /** Undefined: only the API server can tell. */
+  /** Returns undefined if only the API server can tell. */
   #knownStateOf(node: GraphNode, owner: OwnerReference): OwnerState | undefined {
     const resource = this.#resourceOf(owner);
     const known = this.#graph.get(owner.uid);

@@ -50,7 +50,7 @@ export const gatewayController: ControllerDescriptor = {
     const slices = informers.informer(resources.endpointSlices);
     const addresses = new OwnAddresses({ client, pools, services, slices });
     const secrets = informers.informer(resources.secrets, { metadataOnly: true });
-    /** By `namespace/name` of the Secret. */
+    /** The key is `namespace/name` of the Secret. */
     const certificates = new Map<
       string,
       { readonly version: string | undefined; readonly problem: string | undefined }

@@ -24,8 +24,8 @@ export class OwnAddresses {
   }
 
   /**
-   * False: the informers do not show the Service of the Gateway yet. A Gateway whose namespace may have no such Service shares
-   * the addresses of the nodes.
+   * Resolves with false if the informers do not show the Service of the Gateway yet. A Gateway whose namespace may have
+   * no such Service shares the addresses of the nodes.
    */
   async keep(gateway: Gateway, nodes: readonly Node[]): Promise<boolean> {
     try {
@@ -65,7 +65,7 @@ export class OwnAddresses {
     return true;
   }
 
-  /** Undefined: it has those of the nodes. */
+  /** Returns undefined if the Gateway has the addresses of the nodes. */
   of(gateway: Gateway): readonly string[] | undefined {
     const service = ownServiceOf(gateway, this.#options.services);
     return service && (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : []));

@@ -14,11 +14,11 @@ import { equalJson } from "#lib/base/index.ts";
 export interface StatusContext {
   /** RFC 3339. */
   readonly now: string;
-  /** Of the nodes. */
+  /** The addresses of the nodes. */
   readonly addresses: readonly string[];
 }
 
-/** By the names of the Gateway API, in their order. */
+/** The names and their order are those of the Gateway API. */
 const features = [
   "GRPCRoute",
   "GRPCRouteNamedRouteRule",

@@ -78,7 +78,7 @@ export function remember({ spec, history, atMs }: Step, added: { recommended?: n
   const period = Math.max(...rules.flatMap(({ policies = [] }) => policies.map((each) => each.periodSeconds)));
   const entryOf = (replicas: number | undefined) => (replicas === undefined ? [] : [{ atMs, replicas }]);
   return {
-    // Of equal recommendations only the last one matters.
+    // If recommendations are equal, only the last one matters.
     recommendations: [
       ...since(history.recommendations, atMs, window).filter(({ replicas }) => replicas !== added.recommended),
       ...entryOf(added.recommended),

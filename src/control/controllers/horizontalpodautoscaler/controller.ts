@@ -23,7 +23,10 @@ import { readTarget, SelectedPods, type Target } from "./target.ts";
 
 const { horizontalPodAutoscalers: resource } = resourceReferences;
 
-/** As upstream's `--horizontal-pod-autoscaler-sync-period`. Reports of the proxies wake an autoscaler earlier. */
+/**
+ * The period equals upstream's `--horizontal-pod-autoscaler-sync-period`. Reports of the proxies wake an autoscaler
+ * earlier.
+ */
 const periodMs = 15_000;
 const trafficWaitMs = 500;
 

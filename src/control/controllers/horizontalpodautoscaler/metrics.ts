@@ -13,11 +13,11 @@ export interface MetricContext extends Pick<ControllerContext, "client" | "kinds
 
 export interface MetricScope {
   readonly namespace: string;
-  /** Of the pods, as text. */
+  /** The selector of the pods, as text. */
   readonly selector: string;
 }
 
-/** Of custom.metrics.k8s.io and external.metrics.k8s.io. */
+/** A value of custom.metrics.k8s.io and external.metrics.k8s.io. */
 interface MetricValue {
   readonly describedObject?: { readonly name?: string };
   readonly value: string;

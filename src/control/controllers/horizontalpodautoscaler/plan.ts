@@ -16,13 +16,13 @@ export interface AutoscalerFacts extends Pick<Step, "history" | "atMs"> {
   readonly replicas: number;
   readonly presentReplicas: number;
   readonly pods: readonly Pod[];
-  /** In the order of the metrics. */
+  /** The readings are in the order of the metrics. */
   readonly readings: readonly Reading[];
   readonly nowMs: number;
 }
 
 export interface AutoscalerPlan {
-  /** Absent: the metrics allow no decision. */
+  /** If `replicas` is absent, the metrics allow no decision. */
   readonly replicas?: number;
   /** Why the replicas change, for the Event. */
   readonly reason?: string;

@@ -142,7 +142,10 @@ function isCpuOfStart({ status }: Pod, sample: PodSample | undefined, nowMs: num
   return isUnready && changeMs < startMs + firstReadinessMs;
 }
 
-/** Of one container if it is named. Otherwise the request of the pod itself, or the sum of all that keep running. */
+/**
+ * Returns the request of one container if it is named. Otherwise returns the request of the pod itself, or the sum of
+ * all containers that keep running.
+ */
 function requestOf({ metadata, spec }: Pod, resource: string, only: string | undefined): number | Failure {
   const ofPod = only === undefined ? spec?.resources?.requests?.[resource] : undefined;
   if (ofPod !== undefined) return milliOf(ofPod);

@@ -23,7 +23,7 @@ export async function readTarget(client: Client, kinds: ServedKinds, of: Horizon
   const response = await client.raw(objectPath(resource, name, "scale"), { headers: { accept: "application/json" } });
   return {
     scale: (await response.json()) as Scale,
-    // Without a precondition: the status of a busy workload changes all the time.
+    // The write has no precondition, because the status of a busy workload changes all the time.
     rescale: (replicas) =>
       client.patch(resource, name, { spec: { replicas } }, { type: "merge", subresource: "scale" }),
   };

@@ -15,7 +15,7 @@ import {
 } from "./host-certificates.ts";
 
 const accountName = "kubun-acme-account";
-/** For all nodes to see an annotation and to make a certificate. */
+/** All nodes have this much time to see an annotation and to make a certificate. */
 const spreadMsMax = 10_000;
 const askAgainMs = 200;
 

@@ -49,7 +49,7 @@ export interface NewCertificate {
   readonly nowMs: number;
 }
 
-/** Undefined: the Secret was changed meanwhile, or it is a user's. */
+/** Resolves with undefined if the Secret was changed meanwhile, or it is a user's. */
 export async function writeCertificate(client: Client, given: NewCertificate): Promise<Secret | undefined> {
   const { certificate, owner, issuer, issued, nowMs } = given;
   const { namespace, secret: name, hosts, isImplicit } = certificate;

@@ -32,11 +32,11 @@ const all = "all";
 const authorityName = "kubun-ingress-ca";
 /** How often the end of certificates is looked at. */
 const periodMs = 3_600_000;
-/** While an Ingress waits for a Secret of its user. */
+/** This interval applies while an Ingress waits for a Secret of its user. */
 const soonMs = 10_000;
 /** Without the definitions of the Gateway API, there is nothing to wait for. */
 const gatewaysMsMax = 5_000;
-/** Before a validation. Other nodes learn of a challenge at about the same time. */
+/** At most this many nodes are asked before a validation. Other nodes learn of a challenge at about the same time. */
 const askedNodesMax = 100;
 /**
  * Delays after failures. Orders take turns with the two challenges, and the first ones often fail because the DNS entry is too
@@ -70,7 +70,7 @@ class Certificates {
   #gatewaysKnown: Promise<void> | undefined;
   /** Keys of the Secrets that routes use. */
   #used: ReadonlySet<string> = new Set();
-  /** By the key of the Secret. */
+  /** The key is that of the Secret. */
   readonly #failures = { cluster: new Map<string, Failure>(), acme: new Map<string, Failure>() };
   /** Versions of users' Secrets whose certificates were looked at. */
   readonly #checked = new Map<string, string | undefined>();
@@ -227,7 +227,7 @@ interface Failure {
 
 interface Signing {
   readonly issuer: Issuer;
-  /** For Events. */
+  /** Events name the signer with this text. */
   readonly signer: string;
   readonly remark: string;
   readonly sign: () => Promise<IssuedCertificate>;

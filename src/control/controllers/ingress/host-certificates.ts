@@ -52,14 +52,14 @@ export interface AcmeSettings {
   readonly email: string;
   /** Address of the directory. */
   readonly server: string;
-  /** That the nodes know. */
+  /** The thumbprint that the nodes know. */
   readonly thumbprint?: string | undefined;
 }
 
 export const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
 const prefix = "kubun.dev/";
 export const annotations = {
-  /** At the IngressClass `kubun`: switches ACME on. */
+  /** This annotation of the IngressClass `kubun` switches ACME on. */
   email: `${prefix}acme-email`,
   server: `${prefix}acme-server`,
   thumbprint: thumbprintAnnotation,
@@ -73,7 +73,7 @@ export const annotations = {
 
 export type Issuer = "cluster" | "acme";
 
-/** Undefined: ACME is off. */
+/** Returns undefined if ACME is off. */
 export function acmeSettings({ annotations: given = {} }: ObjectMeta): AcmeSettings | undefined {
   const email = given[annotations.email];
   return email === undefined
@@ -86,7 +86,7 @@ export interface CertificateFacts {
   /** The metadata of the Secret `namespace/name`. */
   readonly secret: (key: string) => ObjectMeta | undefined;
   readonly hasAcme: boolean;
-  /** Of the Ingress or Gateway. */
+  /** Returns the metadata of the Ingress or Gateway. */
   readonly owner: (certificate: RouteCertificate) => ObjectMeta | undefined;
   readonly nowMs: number;
 }
@@ -103,7 +103,10 @@ const graceMs = 30_000;
 /** Programs that make Secrets for Ingresses mark the Ingress. */
 const otherPrograms = ["cert-manager.io/", "kubernetes.io/tls-acme", "acme.cert-manager.io/"] as const;
 
-/** After two thirds of its time, as Let's Encrypt recommends. Some servers sign certificates for a few days only. */
+/**
+ * A certificate is renewed after two thirds of its time, as Let's Encrypt recommends. Some servers sign certificates
+ * for a few days only.
+ */
 export const renewalTimeMs = (notAfterMs: number, nowMs: number): number =>
   notAfterMs - Math.min(renewBeforeMs, (notAfterMs - nowMs) / 3);
 

@@ -9,7 +9,7 @@ export interface Problem {
   readonly message: string;
 }
 
-/** By `namespace/name`. */
+/** The key is `namespace/name`. */
 export type FindService = (key: string) => Service | undefined;
 
 export function findProblems({ routes, problems }: Routes, find: FindService): readonly Problem[] {

@@ -33,7 +33,7 @@ export interface Count {
   readonly untrack: readonly Pod[];
   /** Some pods are not counted yet, so the Job cannot be complete. */
   readonly isOpen: boolean;
-  /** Of the rule in podFailurePolicy that ends the whole Job. */
+  /** The result of the rule in podFailurePolicy that ends the whole Job. */
   readonly jobFailure: FailurePolicyResult | undefined;
 }
 

@@ -4,7 +4,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 
 export interface FailurePolicyResult {
   readonly action: PodFailurePolicyAction;
-  /** For the condition of a Job that fails because of the rule. */
+  /** A Job that fails because of the rule gets this message in its condition. */
   readonly message: string;
 }
 

@@ -11,7 +11,7 @@ export interface BalancerFacts {
   /** Names of the nodes that have ready endpoints of the Service. Only asked for policy `Local`. */
   readonly nodesWithEndpoints: (service: Service) => ReadonlySet<string>;
   readonly reserved: ReservedPorts;
-  /** Undefined: there is no address pool. */
+  /** `pools` is undefined if there is no address pool. */
   readonly pools: PoolFacts | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface Balance {
   readonly problem?: string;
 }
 
-/** By key of the Service. */
+/** Each entry begins with the key of its Service. */
 export type Balances = readonly (readonly [string, Balance])[];
 
 export const noNodes = "there are no available nodes";

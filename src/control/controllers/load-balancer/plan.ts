@@ -10,7 +10,7 @@ import { balanceFromPools, requestedAddresses } from "./from-pools.ts";
 import { isEligible } from "./node-addresses.ts";
 import { balanceOnNodes } from "./on-nodes.ts";
 
-/** By key of the Service. */
+/** The result has the keys of the Services. */
 export function planBalances(known: Omit<BalancerFacts, "eligible">): ReadonlyMap<string, Balance> {
   const facts = { ...known, eligible: known.nodes.filter(isEligible) };
   const groups = Map.groupBy(facts.services, (service) => (usesPools(service, facts) ? "pools" : "nodes"));

@@ -9,14 +9,14 @@ export interface AddressRange {
 }
 
 export interface PoolReport {
-  /** Absent: the pool is in use. */
+  /** If `problem` is absent, the pool is in use. */
   readonly problem?: { readonly reason: "Invalid" | "Overlaps"; readonly message: string };
 }
 
 export interface UsablePools {
-  /** In the order in which addresses are taken. */
+  /** The ranges are in the order in which addresses are taken. */
   readonly ranges: readonly AddressRange[];
-  /** By name of the pool. */
+  /** The key is the name of the pool. */
   readonly reports: ReadonlyMap<string, PoolReport>;
 }
 

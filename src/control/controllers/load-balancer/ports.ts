@@ -5,7 +5,7 @@ export interface PortClaim {
   readonly service: string;
   /** RFC 3339. */
   readonly createdAt: string;
-  /** Like `80/TCP`. */
+  /** A port is written as `80/TCP`. */
   readonly ports: readonly string[];
   /** The ports that the Service has already. */
   readonly held: ReadonlySet<string>;
@@ -13,7 +13,7 @@ export interface PortClaim {
 
 export interface PortGrant {
   readonly granted: ReadonlySet<string>;
-  /** By port: who has it. */
+  /** `refused` maps each refused port to its holder. */
   readonly refused: ReadonlyMap<string, string>;
 }
 

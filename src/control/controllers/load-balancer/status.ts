@@ -13,7 +13,7 @@ import type { LoadBalancerIngress, Service } from "#api/types/core.v1.ts";
 import { type Balance, ingressOf } from "./facts.ts";
 
 export interface ServiceChange {
-  /** For `/status`, which also takes metadata. */
+  /** The object is written to `/status`, which also takes metadata. */
   readonly next: Service;
   readonly events: readonly EventReport[];
 }
@@ -23,7 +23,7 @@ const cleanupFinalizer = "service.kubernetes.io/load-balancer-cleanup";
 /** Marks the Services that this controller has given addresses, and tells why one has none. */
 const conditionType = "kubun.dev/LoadBalancer";
 
-/** Undefined: nothing changes. */
+/** Returns undefined if nothing changes. */
 export function planStatus(service: Service, balance: Balance, nowMs: number): ServiceChange | undefined {
   const { metadata, status } = service;
   const { ingress, problem, announcers = [] } = balance;
@@ -66,7 +66,7 @@ export function planStatus(service: Service, balance: Balance, nowMs: number): S
   return { next, events };
 }
 
-/** For a Service that is deleted or has another type. Its addresses become free with this write. */
+/** Plans the write for a Service that is deleted or has another type. Its addresses become free with this write. */
 export function planRelease(service: Service): ServiceChange {
   const { metadata, status } = service;
   const conditions = removeCondition(status?.conditions, conditionType);

@@ -36,7 +36,7 @@ export function locationOfSnapshot(snapshotHandle: string): Location {
 const pathOf = ({ nodeName, kind, handle }: Location): string =>
   `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(handle)}`;
 
-/** False: the copy is under way; call again. Idempotent. */
+/** Resolves with false while the copy is under way; the caller then calls again. The call is idempotent. */
 export async function copyOnNode(client: Client, to: Location, { from, sizeBytes }: LocalCopy): Promise<boolean> {
   const query = new URLSearchParams({ kind: from.kind, handle: from.handle, sizeBytes: String(sizeBytes) });
   const response = await client.raw(`${pathOf(to)}?${query}`, { method: "PUT" });

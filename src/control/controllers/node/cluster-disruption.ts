@@ -1,4 +1,4 @@
-/** Whether so many nodes are silent that none of them may be given up. */
+/** Decides whether too many nodes are silent for any of them to be given up. */
 import { findCondition } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";

@@ -11,7 +11,7 @@ import { ifFound } from "../shared/writes.ts";
 import { statusHeartbeat } from "./health.ts";
 
 export const nodeLeaseNamespace = "kube-node-lease";
-/** For nodes without a Lease, as upstream. */
+/** Nodes without a Lease have this grace period, as they do upstream. */
 const defaultGraceMs = 50_000;
 
 interface Heartbeat {

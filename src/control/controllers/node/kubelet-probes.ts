@@ -14,7 +14,7 @@ interface Probed {
   /** When the last heartbeat was seen. */
   readonly silentSinceMs: number;
   answer: ProbeAnswer | undefined;
-  /** When a server last got an answer; at first the time of the last heartbeat. */
+  /** The time at which a server last got an answer. At first it is the time of the last heartbeat. */
   answeredMs: number;
 }
 

@@ -19,7 +19,10 @@ import { readinessTaint } from "./taints.ts";
 const silenceMsMax = { refused: 60_000, accepted: 340_000 } as const;
 /** The kubelet itself reports that the node is not ready, for example while its runtime starts. */
 const notReadyGraceMs = 60_000;
-/** As upstream. Until then, the pods of a node whose kernel answers stay in the endpoints of their Services. */
+/**
+ * Upstream has the same time. Until then, the pods of a node whose kernel answers stay in the endpoints of their
+ * Services.
+ */
 const podsReadyMs = 40_000;
 const settledMs = 60_000;
 
@@ -27,14 +30,14 @@ const settledMs = 60_000;
 export const probedSilenceMs = silenceMsMax.accepted;
 
 export interface KubeletProbe {
-  /** Undefined: no server has tried to connect yet. */
+  /** `answer` is undefined until a server has tried to connect. */
   readonly answer: ProbeAnswer | undefined;
   /** Time since the last answer other than `none`. */
   readonly unansweredForMs: number;
 }
 
 export interface SilentNode extends Silence {
-  /** Absent: the port of the kubelet is unknown, so silence alone decides. */
+  /** If `probe` is absent, the port of the kubelet is unknown, so silence alone decides. */
   readonly probe?: KubeletProbe | undefined;
 }
 
@@ -52,7 +55,7 @@ export function arePodsUnknown(node: SilentNode): boolean {
 }
 
 export interface NodeLossFacts {
-  /** With its current conditions. */
+  /** The Node has its current conditions. */
   readonly node: Node;
   readonly silent: SilentNode;
   /** See cluster-disruption.ts. */

@@ -31,7 +31,7 @@ interface Dependencies {
 
 export class SilentNodePods {
   readonly #of: Dependencies;
-  /** By the name of the node. */
+  /** The key is the name of the node. */
   readonly written: OwnWrites;
 
   constructor(of: Dependencies) {

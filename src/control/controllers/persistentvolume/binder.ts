@@ -89,7 +89,7 @@ export const claimBinder = defineController({
       });
     }
 
-    /** For a claim with a `volumeName`. `volume`: undefined if there is none of that name. */
+    /** Updates a claim with a `volumeName`. `volume` is undefined if there is none of that name. */
     async function updateBound(claim: PersistentVolumeClaim, volume: PersistentVolume | undefined): Promise<void> {
       const name = claim.spec!.volumeName!;
       if (!volume) {
@@ -199,7 +199,7 @@ export const volumeReleaser = defineController({
     return {
       watches: [watch(claims, (claim) => volumes.byIndex(byClaim, keyOf(claim)).map(keyOf))],
       async reconcile(volume) {
-        // Also for a deleted volume: its finalizers wait for the phase.
+        // A deleted volume gets its phase too, because its finalizers wait for it.
         const phase = await phaseOf(volume);
         await writeStatus(client, volumeResource, volume, { ...volume.status, phase });
       },

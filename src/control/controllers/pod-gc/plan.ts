@@ -12,7 +12,7 @@ export interface PodGcFacts {
   /** How long a node of this name has been missing. */
   readonly missingForMs: (nodeName: string) => number;
   readonly quarantineMs: number;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly terminatedMax: number;
 }
 

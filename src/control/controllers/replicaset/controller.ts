@@ -20,7 +20,7 @@ type Replicated = ReplicaSet | ReplicationController;
 
 interface ReplicatedKind<T extends Replicated> {
   readonly resource: ResourceReference<T>;
-  /** As a ReplicaSet: all decisions are made for ReplicaSets. */
+  /** Presents the object as a ReplicaSet, because all decisions are made for ReplicaSets. */
   readonly view: (object: T) => ReplicaSet;
   readonly statusOf: (status: ReplicaSetStatus) => T["status"];
 }
@@ -66,8 +66,8 @@ function replicatedController<T extends Replicated>(
       const throttle = new Throttle(world.clock, podsPerMsCounted);
 
       /**
-       * Without a look at each pod. Undefined where that is needed: pods to adopt, to release, or that become available
-       * with time.
+       * Counts without a look at each pod. Returns undefined where that look is needed: for pods to adopt, to release,
+       * or that become available with time.
        */
       function countsOf(owner: T, replicaSet: ReplicaSet): PodCounts | undefined {
         if (replicaSet.spec?.minReadySeconds || podControl.isAnyGoing(owner) || ownedPods.hasOrphans(owner)) {

@@ -8,7 +8,7 @@ export interface PodCounts {
   readonly active: number;
   readonly ready: number;
   readonly available: number;
-  /** With all labels of the template. */
+  /** These pods have all labels of the template. */
   readonly fullyLabeled: number;
   readonly terminating: number;
   /** Time until the next ready pod becomes available, which no event announces. */

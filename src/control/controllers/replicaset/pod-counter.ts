@@ -20,7 +20,7 @@ interface Tally {
 
 export class PodCounter {
   readonly #ownerKind: string;
-  /** By uid of the owner, then by labels. */
+  /** The outer key is the uid of the owner, and the inner key stands for the labels. */
   readonly #podCounter = new Map<string, Map<string, Tally>>();
   /** Texts of labels. Pods of one owner often share the same labels object. */
   readonly #names = new WeakMap<object, string>();

@@ -9,7 +9,7 @@ import type {
 } from "#api/types/resource.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
-/** On a claim: the name in `spec.resourceClaims` of the pod that it was created for. */
+/** This annotation of a claim holds the name in `spec.resourceClaims` of the pod that it was created for. */
 export const podClaimAnnotation = "resource.kubernetes.io/pod-claim-name";
 
 /** Leaves room for five random characters in a name of 63. */

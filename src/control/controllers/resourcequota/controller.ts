@@ -83,7 +83,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
   }
 
   /**
-   * For kinds that came after the last discovery: without them, their objects would count as 0. A quota can name many
+   * Finds kinds that came after the last discovery, whose objects would otherwise count as 0. A quota can name many
    * kinds that do not exist, so the API is asked once for all.
    */
   function discovery(): Discover {

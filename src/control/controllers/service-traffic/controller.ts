@@ -41,7 +41,7 @@ export const serviceTrafficController = defineController({
     const present = informers.informer(serviceTraffic);
     const traffic = new TrafficLog(present, world.clock);
 
-    /** Undefined: nothing needs the traffic of this Service. */
+    /** Returns undefined if nothing needs the traffic of this Service. */
     function specFor(key: string): ServiceTrafficSpec | undefined {
       const measuring = autoscalers.byIndex(byMeasuredService, key);
       const deployments = guarded.behind(key);

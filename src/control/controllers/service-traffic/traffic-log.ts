@@ -17,9 +17,9 @@ interface Arrival<T> {
 }
 
 interface ServiceLog {
-  /** By proxy. */
+  /** The key is the proxy. */
   readonly latest: ReadonlyMap<string, Arrival<TrafficReport>>;
-  /** Of all proxies together, one entry for each period at most. */
+  /** The counts are those of all proxies together, with at most one entry for each period. */
   readonly counts: readonly Arrival<TrafficCounts>[];
 }
 

@@ -28,7 +28,7 @@ export function createOwnedPods<T extends KubeObject>(options: {
   readonly client: Client;
   readonly resource: ResourceReference<T>;
   readonly owners: Informer<T>;
-  /** With the indexes of `indexPods`. */
+  /** The informer must have the indexes of `indexPods`. */
   readonly pods: Informer<Pod>;
   readonly podControl: PodControl;
   readonly selectorOf: (owner: T) => LabelSelector | undefined;

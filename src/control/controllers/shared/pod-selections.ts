@@ -19,7 +19,7 @@ export interface PodSelections {
 export function createPodSelections<T extends KubeObject>(
   selecting: Informer<T>,
   pods: Informer<Pod>,
-  /** Undefined: the object selects no pods. */
+  /** Returns undefined if the object selects no pods. */
   selectorOf: (object: T) => Selector | undefined,
 ): PodSelections {
   const selectors = new SelectorIndex();

@@ -25,7 +25,7 @@ export const revisionPermission: PolicyRule = {
 };
 
 export interface RevisionsOfWorkload {
-  /** Of the current template. */
+  /** The revision of the current template. */
   readonly update: ControllerRevision;
   /** `update` included. */
   readonly all: readonly ControllerRevision[];

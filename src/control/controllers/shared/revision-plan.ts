@@ -8,9 +8,12 @@ import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { apiVersionOf, type ResourceReference } from "#api/client/index.ts";
 
-/** On a ControllerRevision of a StatefulSet: the hash in its name. */
+/** This label of a StatefulSet's ControllerRevision holds the hash in its name. */
 const revisionHashLabel = "controller.kubernetes.io/hash";
-/** On a pod: the revision that it was created from. A revision of a DaemonSet has the same label as its pods. */
+/**
+ * This label of a pod names the revision that it was created from. A revision of a DaemonSet has the same label as its
+ * pods.
+ */
 export const podRevisionLabel = "controller-revision-hash";
 
 export interface RevisionedWorkload extends KubeObject {

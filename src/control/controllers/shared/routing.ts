@@ -1,4 +1,7 @@
-/** For the controllers of Ingresses and Gateways. Hosts, paths and ports are shared, so each plans all objects together. */
+/**
+ * The controllers of Ingresses and Gateways share this code. Hosts, paths and ports are shared, so each plans all
+ * objects together.
+ */
 import { GatewayInformers, type InformerSet, resourceReferences } from "#api/client/index.ts";
 import { RoutingSource } from "#api/routing/index.ts";
 import type { Watch } from "../controller.ts";

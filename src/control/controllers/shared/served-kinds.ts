@@ -114,8 +114,8 @@ export function createServedKinds(of: {
 }
 
 /**
- * By `group/plural`. A known kind keeps its version while that is served. A new kind has its preferred version. Kinds
- * of stale groups stay as they were.
+ * Returns the kinds by `group/plural`. A known kind keeps its version while that is served. A new kind has its
+ * preferred version. Kinds of stale groups stay as they were.
  */
 export function nextKinds(
   known: ReadonlyMap<string, DiscoveredResource>,

@@ -1,4 +1,7 @@
-/** For Endpoints and EndpointSlices: which pods are endpoints of a Service, with which address and ports. Pure. */
+/**
+ * Decides for Endpoints and EndpointSlices which pods are endpoints of a Service, with which address and ports. The
+ * code is pure.
+ */
 import { familyOf, type IpFamily } from "#lib/base/index.ts";
 import { isSidecar, selectorFromLabels, type Selector } from "#api/index.ts";
 import type { Container, Pod, Service } from "#api/types/core.v1.ts";

@@ -5,7 +5,7 @@
  */
 import type { Clock } from "#lib/base/index.ts";
 
-/** For controllers that only count pods: a run for 1,000 pods every 50 ms at most, and for 10,000 pods every 500 ms. */
+/** A controller that only counts pods runs at most every 50 ms for 1,000 pods, and every 500 ms for 10,000 pods. */
 export const podsPerMsCounted = 20;
 /** For controllers that write lists of pods, which are sent to all watchers: a run for 1,000 pods every 200 ms. */
 export const podsPerMsListed = 5;

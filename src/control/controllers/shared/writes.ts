@@ -38,7 +38,7 @@ export function deleteObject<T extends KubeObject>(
   return unlessChanged(client.delete(resource, { name, namespace }, { preconditions: { uid }, ...options }));
 }
 
-/** False: an object of that name exists already, and stays as it is. */
+/** Resolves with false if an object of that name exists already. That object stays as it is. */
 export async function createIfAbsent<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,

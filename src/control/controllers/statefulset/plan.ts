@@ -16,9 +16,9 @@ export interface StatefulSetFacts {
   readonly statefulSet: StatefulSet;
   /** Pods that the StatefulSet controls, terminating ones included. */
   readonly pods: readonly Pod[];
-  /** For pods below the partition. */
+  /** Pods below the partition have this revision. */
   readonly current: ControllerRevision;
-  /** Of the current template. */
+  /** The revision of the current template. */
   readonly update: ControllerRevision;
   readonly nowMs: number;
 }

@@ -96,9 +96,9 @@ interface VolumeUser {
 }
 
 interface VolumeMemory {
-  /** By node: since when its attachment is not needed. */
+  /** `unwantedSince` maps a node to the time since which its attachment is not needed. */
   readonly unwantedSince: ReadonlyMap<string, number>;
-  /** By uid of the pod: the message of its last event. */
+  /** `reported` maps the uid of a pod to the message of its last event. */
   readonly reported: ReadonlyMap<string, string>;
 }
 
@@ -162,7 +162,7 @@ class AttachDetach implements ControllerParts {
     return pods.byIndex(byClaim, keyOf(claim)).flatMap((pod) => (needsVolumes(pod) ? [{ pod, volume }] : []));
   }
 
-  /** By node. Attachments with other names belong to other programs. */
+  /** Returns the attachments by node. Attachments with other names belong to other programs. */
   async #attachmentsOf(volumes: readonly PersistentVolume[]): Promise<ReadonlyMap<string, VolumeAttachment>> {
     const found = new Map<string, VolumeAttachment>();
     for (const { metadata, spec } of volumes) {

@@ -4,7 +4,7 @@ import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { isOutOfService } from "../pod-gc/plan.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
-/** As upstream: after this time a node that is not ready loses a volume that it has not unmounted. */
+/** After this time, a node that is not ready loses a volume that it has not unmounted. Upstream does the same. */
 export const unmountTimeoutMs = 6 * 60_000;
 
 export interface AttachmentFacts {
@@ -48,9 +48,9 @@ export function needsVolumes(pod: Pod): boolean {
 }
 
 export interface DetachFacts {
-  /** Undefined: the Node is deleted. */
+  /** `node` is undefined if the Node is deleted. */
   readonly node: Node | undefined;
-  /** As in `volumesInUse`. */
+  /** The name is the one in `volumesInUse`. */
   readonly volume: string;
   /** Time since the last pod of the node stopped needing the volume. */
   readonly unwantedForMs: number;

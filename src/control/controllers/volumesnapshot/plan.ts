@@ -20,7 +20,7 @@ export const finalizers = {
   content: `${prefix}/volumesnapshotcontent-bound-protection`,
   claim: `${prefix}/pvc-as-source-protection`,
 } as const;
-/** On a content. Only with it does a snapshotter let go of a content that is deleted. */
+/** A snapshotter lets go of a deleted content only if the content has this annotation. */
 export const beingDeletedAnnotation = `${prefix}/volumesnapshot-being-deleted`;
 export const defaultClassAnnotation = `${prefix}/is-default-class`;
 

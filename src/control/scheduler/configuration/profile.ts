@@ -10,7 +10,7 @@ export interface WeightedResource {
 }
 
 export interface ShapePoint {
-  /** Per cent. */
+  /** The unit is per cent. */
   readonly utilization: number;
   /** 0 to 10. */
   readonly score: number;
@@ -46,7 +46,7 @@ export interface Profile {
   };
   readonly podTopologySpread: {
     readonly defaultingType: "System" | "List";
-    /** For pods without constraints that belong to a Service or a workload. */
+    /** These constraints apply to pods that have none and belong to a Service or a workload. */
     readonly defaultConstraints: readonly TopologySpreadConstraint[];
   };
 }

@@ -30,14 +30,14 @@ export interface SchedulerContext {
   readonly onEvents: (events: readonly ClusterEvent[]) => void;
 }
 
-/** Since the start. */
+/** The counts run since the start. */
 export interface SchedulerCounts {
   bound: number;
   unschedulable: number;
   errors: number;
 }
 
-/** For log records. */
+/** Names a pod for log records. */
 export function podName({ metadata: { namespace, name } }: Pod): string {
   return `${namespace}/${name}`;
 }

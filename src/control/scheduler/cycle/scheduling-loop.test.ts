@@ -5,7 +5,7 @@ import { SchedulingQueue } from "../queue/scheduling-queue.ts";
 import { testState, testPod } from "../test-objects.ts";
 import { SchedulingLoop } from "./scheduling-loop.ts";
 
-/** A loop over so many pods; each starts a write that ends when the test says so. */
+/** Makes a loop over `pods` pods. Each pod starts a write that ends when the test says so. */
 function loopOver(pods: number, writesMax: number) {
   const { clock, settle, advance } = createFakeWorld();
   const { cluster } = testState([]);

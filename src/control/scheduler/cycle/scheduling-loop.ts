@@ -43,7 +43,10 @@ export class SchedulingLoop {
     await Promise.all(this.#writes);
   }
 
-  /** To be called after pods were added to the queue. The turn begins after the events that are being delivered now. */
+  /**
+   * The caller must call this method after pods were added to the queue. The turn begins after the events that are
+   * being delivered now.
+   */
   wake(): void {
     if (this.#isAwake || this.#isStopped || !this.#schedulePod) return;
     this.#isAwake = true;

@@ -22,7 +22,7 @@ export class StatusReporter {
   readonly #client: Client;
   readonly #world: World;
   readonly #recorders: ReadonlyMap<string, ReturnType<typeof createEventRecorder>>;
-  /** By UID of the pod. */
+  /** The key is the UID of the pod. */
   readonly #pending = new Map<string, PendingReport>();
 
   /** `schedulers`: names that Events are reported by. */

@@ -10,7 +10,7 @@ export function unavailable(nodes: number, reasons: ReadonlyMap<string, number>)
   return `0/${nodes} nodes are available:${counted.length > 0 ? ` ${counted.join(", ")}.` : ""}`;
 }
 
-/** For a reason that holds for all nodes at once. */
+/** Returns the message for a reason that holds for all nodes at once. */
 export function allUnavailable(nodes: number, reason: string): string {
   return `0/${nodes} nodes are available: ${reason}.`;
 }

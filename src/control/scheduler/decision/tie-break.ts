@@ -14,7 +14,7 @@ export function hashName(name: string): number {
   return hash >>> 0;
 }
 
-/** For comparing nodes two by two: the lowest rank wins. */
+/** Returns a rank for comparing nodes two by two. The lowest rank wins. */
 export function tieRank(nameHash: number, seed: number): number {
   let mixed = Math.imul(nameHash ^ seed, 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);

@@ -142,7 +142,7 @@ class Search {
   readonly #requests: readonly (readonly (readonly RequestOption[])[])[];
   readonly #facts: DeviceFacts;
   readonly #picked: PickedDevice[] = [];
-  /** By pool: what allocated devices leave of its counters. */
+  /** `#counters` maps a pool to what allocated devices leave of its counters. */
   readonly #counters = new Map<Pool, Map<string, bigint>>();
   #steps = 0;
 

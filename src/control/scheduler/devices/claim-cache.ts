@@ -23,7 +23,7 @@ interface DeviceUser {
 /** Keys of claims are `namespace/name`. */
 export class ClaimCache {
   readonly #stored = new Map<string, ResourceClaim>();
-  /** By key of the claim and UID of the pod. */
+  /** The outer key is that of the claim, and the inner key is the UID of the pod. */
   readonly #pending = new Map<string, Map<string, PendingAllocation>>();
   /** Stored claims with their pending allocations. */
   readonly #claims = new Map<string, ResourceClaim>();

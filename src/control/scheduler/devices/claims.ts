@@ -9,7 +9,7 @@ import type { DeviceChanges } from "./pools.ts";
 const consumersMax = 256;
 
 export interface DeviceLister extends DeviceFacts {
-  /** By `namespace/name`, with pending allocations. */
+  /** Finds a claim by `namespace/name`, with its pending allocation. */
   readonly resourceClaim: (key: string) => ResourceClaim | undefined;
   /** Changes of devices, their users and classes. */
   readonly changesSince: (mark: number) => DeviceChanges;

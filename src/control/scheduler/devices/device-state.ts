@@ -9,7 +9,7 @@ import { Pools } from "./pools.ts";
 export interface DeviceHandlers {
   /** Devices, classes or allocations have changed, so that more pods may fit. */
   readonly onDevices: () => void;
-  /** By `namespace/name`: a claim was added, or its status has changed. */
+  /** Is called with `namespace/name` when a claim was added, or its status has changed. */
   readonly onClaim: (key: string) => void;
 }
 

@@ -7,7 +7,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 import { claimsOf } from "./claims.ts";
 
 export interface IdleClaim {
-  /** For the pod's message, in upstream's words. */
+  /** The notes go into the pod's message, in upstream's words. */
   readonly notes: readonly string[];
   /** Its devices cannot be reached from all nodes, and no other pod uses it. */
   readonly idleClaim?: ResourceClaim;

@@ -20,7 +20,7 @@ export interface RequestOption {
   readonly deviceClass: DeviceClass;
   readonly takesAll: boolean;
   readonly count: number;
-  /** In the order in which they are tried. */
+  /** The devices are in the order in which they are tried. */
   readonly devices: readonly PooledDevice[];
   /** What the request would take of the device; undefined if it does not select the device. */
   readonly suits: (device: PooledDevice) => Consumption | undefined;

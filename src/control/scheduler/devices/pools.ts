@@ -120,7 +120,7 @@ function amountsOf(set: string, counters: Readonly<Record<string, Counter>>): re
 
 const none: ReadonlySet<string> = new Set();
 
-/** After more changes all nodes count as changed. */
+/** After more changes than this, all nodes count as changed. */
 const changesMax = 10_000;
 
 export interface DeviceChanges {
@@ -178,7 +178,7 @@ export class Pools {
     return { names, mark: this.#forgotten + this.#changed.length };
   }
 
-  /** To be called after a device got or lost a user. */
+  /** The caller must call this method after a device got or lost a user. */
   touch(device: string): void {
     this.#note(this.#pools.get(device.slice(0, device.lastIndexOf("/"))));
   }

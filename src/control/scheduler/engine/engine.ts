@@ -24,7 +24,7 @@ import { Preemptor, type PreemptorOptions } from "./preempt/preemptor.ts";
 import { NodeScorer } from "./score/node-scorer.ts";
 import { tableCache } from "./table-cache.ts";
 
-/** An extended resource is rare if at most one node in so many has it. */
+/** An extended resource is rare if at most one in this many nodes has it. */
 const rarity = 4;
 /** The number of tables that are kept of each sort. */
 const tablesMax = 256;
@@ -192,7 +192,7 @@ export class Engine {
     return false;
   }
 
-  /** To be called after disruption budgets have changed. */
+  /** The caller must call this method after disruption budgets have changed. */
   forgetBudgets(): void {
     this.#preemptor.forgetBudgets();
   }
@@ -418,7 +418,7 @@ export class Engine {
   }
 }
 
-/** Upstream never settles for less than so many. */
+/** Upstream never settles for fewer nodes than this. */
 const enoughMin = 100;
 
 function enoughNodes({ cluster, profile: { percentageOfNodesToScore: percentage = 0 } }: Snapshot): number {

@@ -35,7 +35,7 @@ export interface PodExplanation {
 /** The node that the pod would get, or why it gets none. */
 export interface PlannedPod {
   readonly node?: string;
-  /** As in the Event and the pod's condition. */
+  /** The Event and the pod's condition have the same message. */
   readonly message?: string;
   /** The message without the notes about preemption and claims. */
   readonly reason?: string;

@@ -14,7 +14,7 @@ export interface WhatIfOptions {
   readonly nodes: Iterable<Node>;
   /** Those that have a node take room on it. */
   readonly pods: Iterable<Pod>;
-  /** Default: those of a scheduler without a configuration. */
+  /** The default is the profiles of a scheduler without a configuration. */
   readonly profiles?: readonly Profile[] | undefined;
 }
 
@@ -42,7 +42,7 @@ export class WhatIf {
     this.#cluster.putNode(node);
   }
 
-  /** With its pods. */
+  /** Deletes the node with its pods. */
   deleteNode(name: string): void {
     for (const pod of this.podsOn(name)) this.remove(pod);
     this.#cluster.deleteNode(name);
@@ -74,7 +74,7 @@ export class WhatIf {
     return true;
   }
 
-  /** Without asking whether it fits. */
+  /** Puts the pod on the node without asking whether it fits. */
   put(pod: Pod, name: string): void {
     this.#cluster.assume(this.#infoOf(pod), name);
   }

@@ -8,7 +8,10 @@ import { preemptionOf, type Preemption } from "../preemption/preemption.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 
-/** By UID of the member. Undefined if preemption does not help, or no pod has to leave. */
+/**
+ * The result is keyed by the UID of the gang's member. It is undefined if preemption does not help, or no pod has to
+ * leave.
+ */
 export function preemptForGang(
   {
     members,

@@ -4,7 +4,7 @@ import type { PodGroup } from "#api/types/scheduling.v1beta1.ts";
 import type { PluginName } from "../configuration/profile.ts";
 
 export interface PodGroupLister {
-  /** By `namespace/name`. */
+  /** The key is `namespace/name`. */
   readonly group: (key: string) => PodGroup | undefined;
   /** Pods that name the group and are not terminating. */
   readonly members: (key: string) => readonly Pod[];
@@ -21,7 +21,7 @@ export interface Gang {
 
 export const gangRefusal: ReadonlySet<PluginName> = new Set(["GangScheduling"]);
 
-/** For members that had a node until others of the gang found none. */
+/** Members get this message if they had a node until others of the gang found none. */
 export const tooFewPlaced = "waiting for minCount pods from a gang to be scheduled";
 
 /** `namespace/name` of the group that a pod belongs to. */

@@ -14,12 +14,12 @@ interface PreparedFilter {
   readonly filter: Filter;
 }
 
-/** For callers that change the cluster between two calls: nothing is kept from one call to the next. */
+/** Keeps nothing from one call to the next, so callers may change the cluster between two calls. */
 export function refusalAt(pod: PodInfo, snapshot: Snapshot, node: NodeInfo): Refusal | undefined {
   return refusalsBy(pod, snapshot)(node);
 }
 
-/** For many nodes of a cluster that does not change between the calls. */
+/** Returns a function to ask about many nodes. The cluster must not change between its calls. */
 export function refusalsBy(pod: PodInfo, snapshot: Snapshot): (node: NodeInfo) => Refusal | undefined {
   const { cluster } = snapshot;
   const { priority } = pod.template;

@@ -3,7 +3,7 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { allocationsOn, claimsOf, whyResourceClaimsBlock } from "../devices/claims.ts";
 import { proportional, type Plugin } from "./plugin.ts";
 
-/** The most alternatives that a request can have. The first scores so many points, each later one a point less. */
+/** A request has at most this many alternatives. The first scores this many points, and each later one a point less. */
 const alternativesMax = 8;
 
 /** The node must reach the devices of allocated claims, and have devices for the others (KEP-4381). */
@@ -42,7 +42,7 @@ export const dynamicResources: Plugin = {
 
 const sum = (total: number, each: number): number => total + each;
 
-/** By `request/alternative`. */
+/** The result is keyed by `request/alternative`. */
 function pointsOf({ spec }: ResourceClaim): ReadonlyMap<string, number> {
   const requests = spec?.devices?.requests ?? [];
   return new Map(

@@ -41,8 +41,7 @@ const list: readonly Plugin[] = [
 ];
 
 /**
- * In the order in which filters are asked. Those that the engine must ask about each node come last, because they cost
- * most.
+ * Filters are asked in this order. Those that the engine must ask about each node come last, because they cost most.
  */
 export const plugins: readonly Plugin[] = [
   ...list.filter((each) => each.engine?.filter || !each.filter),

@@ -23,7 +23,7 @@ function prepareFilter({ template }: PodInfo, { cluster, namespaceLabels }: Snap
   for (const node of cluster.nodes) {
     for (const { template: other } of node.pods) {
       const matches = (term: PodTerm) => termMatches(term, other, namespaceLabels);
-      // For affinity a pod must match all terms; for anti-affinity any of them.
+      // For affinity, a pod must match all terms. For anti-affinity, any term is enough.
       if (affinity.length > 0 && affinity.every(matches)) {
         for (const term of affinity) affinityCounts.add(node, term, 1);
       }

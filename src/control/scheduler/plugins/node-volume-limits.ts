@@ -50,15 +50,15 @@ export const nodeVolumeLimits: Plugin = {
 interface Attachment {
   readonly driver: string;
   /**
-   * For a volume of an in-tree plugin: the name of that plugin. The volume counts on nodes that have migrated it to the
-   * driver.
+   * A volume of an in-tree plugin has the name of that plugin here. The volume counts on nodes that have migrated it to
+   * the driver.
    */
   readonly migratedFrom?: string;
 }
 
 type Attachments = ReadonlyMap<string, Attachment>;
 
-/** By volume. A volume that is not provisioned yet counts as another one. */
+/** Returns the attachments by volume. A volume that is not provisioned yet counts as another one. */
 function attachments({ claims }: PodInfo, storage: StorageLister): Attachments {
   const found = new Map<string, Attachment>();
   for (const key of claims) {

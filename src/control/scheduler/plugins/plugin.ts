@@ -57,8 +57,8 @@ export interface Plugin {
   /** Prepares scores of one pod for the nodes that passed all filters. `undefined`: all nodes score the same. */
   readonly score?: (pod: PodInfo, snapshot: Snapshot, feasible: readonly NodeInfo[]) => Score | undefined;
   /**
-   * Absent: the engine asks this plugin about each node for each pod, which is always right, but slow in large
-   * clusters.
+   * If `engine` is absent, the engine asks this plugin about each node for each pod, which is always right, but slow in
+   * large clusters.
    */
   readonly engine?: EngineSupport;
 }

@@ -11,7 +11,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 
 export interface Preemption {
   readonly nodeName: string;
-  /** Of the name, for breaking ties. */
+  /** The hash of the node's name breaks ties. */
   readonly nodeHash: number;
   /** The most important first. */
   readonly victims: readonly PodInfo[];

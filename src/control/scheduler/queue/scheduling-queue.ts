@@ -121,13 +121,14 @@ export class SchedulingQueue {
   }
 
   /**
-   * To be called after a refusal. Decisions are synchronous, so no event can happen between the decision and this call.
+   * The caller must call this method after a refusal. Decisions are synchronous, so no event can happen between the
+   * decision and this call.
    */
   putUnschedulable(pod: QueuedPod, refusedBy: ReadonlySet<PluginName>, nowMs: number): void {
     this.#putWaiting({ ...this.#entryOf(pod), sinceMs: nowMs }, refusedBy);
   }
 
-  /** To be called after an error. */
+  /** The caller must call this method after an error. */
   putFailed(pod: QueuedPod, nowMs: number): void {
     const entry = this.#entryOf(pod);
     this.#backOff({ ...entry, untilMs: nowMs + this.#pauseAfter(entry.attempts), isError: true });
@@ -150,7 +151,7 @@ export class SchedulingQueue {
     }
   }
 
-  /** When the next pause ends; infinite if no pod waits for time. */
+  /** Returns the time at which the next pause ends. It is infinite if no pod waits for time. */
   get nextDueMs(): number {
     const [waiting] = this.#unschedulable.values();
     const waitingMs = waiting ? waiting.sinceMs + unschedulableMaxMs : Number.POSITIVE_INFINITY;

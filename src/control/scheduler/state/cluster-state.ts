@@ -82,7 +82,7 @@ export class ClusterState {
   /** Increases whenever scores of ImageLocality may have changed. */
   imagesVersion = 0;
   #observer: ClusterObserver | undefined;
-  /** While `afterNominated` runs: its node, whose nominated pods count as placed. */
+  /** While `afterNominated` runs, this field holds its node, whose nominated pods count as placed. */
   #arrivedAt: NodeInfo | undefined;
   /** Nodes with a Node object, in order of name. Another array after a node came or went. */
   #list: readonly NodeInfo[] | undefined;

@@ -12,7 +12,7 @@ import { claimKeys, hasDisks } from "../storage/claims.ts";
 import { isExtended, podRequests, type PodRequests, type Resources } from "./resources.ts";
 
 export interface HostPort {
-  /** Empty: all addresses. */
+  /** An empty address stands for all addresses. */
   readonly hostIP: string;
   readonly protocol: string;
   readonly port: number;

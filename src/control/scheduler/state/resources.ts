@@ -31,9 +31,9 @@ function amountsOf(quantities: Iterable<readonly [string, Quantity]>): Map<strin
 }
 
 export interface PodRequests {
-  /** For filters. */
+  /** Filters use these requests. */
   readonly requests: Resources;
-  /** For scores: the same with `assumedRequests`. */
+  /** Scores use these requests, which include `assumedRequests`. */
   readonly scored: Resources;
 }
 

@@ -12,7 +12,7 @@ import type { PodTemplate } from "./pod-template.ts";
 
 export interface WorkloadLister {
   readonly services: (namespace: string) => Iterable<Service>;
-  /** By kind and `namespace/name`. */
+  /** The key is `namespace/name`. */
   readonly workload: (kind: string, key: string) => ReplicaSet | StatefulSet | ReplicationController | undefined;
 }
 

@@ -4,7 +4,7 @@ import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/co
 import type { CSIDriver, CSINode, CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
 
 export interface StorageLister {
-  /** By `namespace/name`. */
+  /** The key is `namespace/name`. */
   readonly claim: (key: string) => PersistentVolumeClaim | undefined;
   readonly volume: (name: string) => PersistentVolume | undefined;
   /** Volumes of a class that no claim has or is about to get. */

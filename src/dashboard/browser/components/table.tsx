@@ -37,7 +37,7 @@ export interface TableProps<T> {
   readonly empty?: ComponentChildren;
 }
 
-/** As `--row` in tokens.css. */
+/** The height must equal `--row` in tokens.css. */
 const rowHeight = 40;
 const freeWidthMin = 46;
 

@@ -50,7 +50,7 @@ async function complete({ state, pos, explicit }: CompletionContext): Promise<Co
   return { from: pos - cursor.word.length, options, validFor: /^[\w./-]*$/ };
 }
 
-/** For `kind` and `apiVersion`, which come before any schema. */
+/** Returns the completions for `kind` and `apiVersion`, which come before any schema. */
 function typeOptions({ path, field }: Cursor, { kind, apiVersion }: KindName): Completion[] | undefined {
   if (path.length > 0) return undefined;
   const resources = listableResources();

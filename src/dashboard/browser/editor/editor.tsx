@@ -15,7 +15,7 @@ import { assistance } from "./assistance.ts";
 
 interface EditorProps {
   readonly text: string;
-  /** Absent: the text cannot be changed. */
+  /** If `onChange` is absent, the text cannot be changed. */
   readonly onChange?: ((text: string) => void) | undefined;
   /** Called at Ctrl+Enter and Ctrl+S. */
   readonly onSubmit: () => void;

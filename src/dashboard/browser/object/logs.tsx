@@ -12,7 +12,7 @@ import { t } from "../state/preferences.ts";
 import { LogStreams } from "./log-streams.ts";
 
 const streamsMax = 24;
-/** As `.log-line` in pages.css. */
+/** The height must equal that of `.log-line` in pages.css. */
 const lineHeight = 20;
 
 export function Logs({ name, selection }: { readonly name: string; readonly selection: Selection }) {

@@ -99,7 +99,7 @@ function Tab({ tab, ...props }: ViewProps & { readonly tab: TabName }) {
 
 const fieldsMax = 40;
 
-/** For kinds without a view of their own. */
+/** Shows the fields for kinds without a view of their own. */
 function Fields({ object }: ViewProps) {
   const fields = fieldsOf(object, fieldsMax + 1);
   if (fields.length === 0) return null;

@@ -14,7 +14,7 @@ import { t } from "../state/preferences.ts";
 import { change } from "./shared.tsx";
 import type { Action, ViewProps } from "./view.ts";
 
-/** By the kinds that roll out: the objects that hold their revisions. */
+/** `revisionHolders` maps each kind that rolls out to the resource that holds its revisions. */
 export const revisionHolders: Readonly<Record<string, Resource<ReplicaSet | ControllerRevision>>> = {
   Deployment: known.replicaSets,
   StatefulSet: known.controllerRevisions,
@@ -76,7 +76,7 @@ function restart(props: ViewProps<Deployment>): Action {
   return { icon: "restart", label: t.restart, isDisabled: props.object.spec?.paused, run };
 }
 
-/** To the revision before the present one. */
+/** Rolls back to the revision before the present one. */
 function rollBack(props: ViewProps<Deployment>): Action {
   const run = async () => {
     const path = pathOf(revisionHolders[props.resource.kind]!, selectionOf(props.object));

@@ -1,4 +1,4 @@
-/** From an image to an address in one form. It makes the same objects as `agent deploy`. */
+/** This form leads from an image to an address. It makes the same objects as `agent deploy`. */
 import { useState } from "preact/hooks";
 import { manifestsOf } from "#api/application/index.ts";
 import { collectionPath } from "#api/client/index.ts";

@@ -40,9 +40,9 @@ export function Network() {
 }
 
 const rowsMax = 100;
-/** As `.box` in pages.css, with the gap. */
+/** The height must equal that of `.box` in pages.css, with the gap. */
 const rowHeight = 64;
-/** In percent of the picture. */
+/** The width is in percent of the picture. */
 const boxWidth = 26;
 const columnStep = 37;
 

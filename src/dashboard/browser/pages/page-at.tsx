@@ -24,7 +24,7 @@ const pages: Readonly<Record<PageName, ComponentType>> = {
   create: lazy(async () => (await import("../editor/create.tsx")).Create),
 };
 
-/** By the names of resources. All others have the server's table. */
+/** The keys are the names of resources. All others have the server's table. */
 const lists: Readonly<Record<string, ComponentType<{ readonly resource: Resource }>>> = {
   pods: Pods,
   nodes: Nodes,

@@ -18,7 +18,7 @@ import { clock } from "./clock.ts";
 import { at, namespace as chosenNamespace } from "./navigation.ts";
 
 export interface Selection {
-  /** Default: the namespace that the user has chosen. Empty: all. */
+  /** The default is the namespace that the user has chosen. An empty string selects all. */
   readonly namespace?: string | undefined;
   readonly labelSelector?: string;
   readonly fieldSelector?: string;

@@ -16,7 +16,7 @@ export interface Findings {
   readonly isComplete: boolean;
   /** The sources that the user may not read. */
   readonly refused: readonly SourceName[];
-  /** Of a source that has failed for another reason. */
+  /** The error of a source that has failed for another reason. */
   readonly error: unknown;
 }
 

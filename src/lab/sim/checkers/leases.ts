@@ -11,7 +11,7 @@ export interface LeaseRecord {
   readonly key: string;
   /** Times of the requests and answers that granted or renewed the lease. */
   readonly renewals: { readonly invokedMs: number; readonly returnedMs: number }[];
-  /** When a client revoked the lease. */
+  /** The time at which a client revoked the lease. */
   revokedMs: number | undefined;
 }
 

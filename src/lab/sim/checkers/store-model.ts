@@ -10,7 +10,7 @@ import { demand } from "./violation.ts";
 
 interface Revision {
   readonly events: readonly StorageEvent[];
-  /** When the first replica had applied it. */
+  /** The time at which the first replica had applied the revision. */
   readonly firstMs: number;
 }
 

@@ -67,7 +67,7 @@ export const headersOfRequest = ({ method, authority, target, headers }: Request
   [":scheme", scheme],
   [":authority", authority],
   [":path", target],
-  // Without it, gRPC servers refuse calls.
+  // Without this header, gRPC servers refuse calls.
   ["te", "trailers"],
   ...headers,
 ];

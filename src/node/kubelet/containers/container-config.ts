@@ -46,7 +46,7 @@ export interface SandboxConfigInput {
   readonly names: ClusterNames;
   readonly machineDns: DnsConfig;
   readonly logRoot: string;
-  /** Of all containers together. */
+  /** The limit applies to all containers together. */
   readonly pidsLimit: number;
 }
 

@@ -53,7 +53,7 @@ export interface StartRequest {
   readonly attempt: number;
   readonly round: number;
   readonly sandboxId: string;
-  /** Of all containers of the pod. */
+  /** The instances of all containers of the pod. */
   readonly instances: readonly ContainerStatus[];
   readonly leftover?: string;
   readonly facts: DownwardFacts;
@@ -63,7 +63,7 @@ export interface StartRequest {
   readonly signal: AbortSignal;
 }
 
-/** After other failures than a failed pull. A changed ConfigMap or Secret causes a try before that. */
+/** This pause follows all failures but a failed pull. A changed ConfigMap or Secret causes a try before that. */
 const retryMs = 10_000;
 const sandboxGoneRetryMs = 1_000;
 const networkRetryMs = 1_000;

@@ -38,7 +38,7 @@ export function environmentOf(input: EnvironmentInput): readonly EnvironmentVari
   for (const variable of container.env ?? []) {
     if (variable.valueFrom) {
       const value = valueFrom(input, variable);
-      // Undefined: an optional reference to a missing object.
+      // The value is undefined for an optional reference to a missing object.
       if (value !== undefined) result.set(variable.name, expander.take(value));
     } else result.set(variable.name, expander.expand(variable.value ?? "", lookup));
   }

@@ -19,7 +19,7 @@ interface Records {
   readonly pulling: string[];
 }
 
-/** Of one image. A pod whose secret is forgotten pulls again. */
+/** At most this many secrets are remembered for one image. A pod whose secret is forgotten pulls again. */
 const secretsMax = 100;
 
 export class PrivateImages {

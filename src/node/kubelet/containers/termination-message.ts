@@ -26,7 +26,7 @@ export class TerminationMessages {
     this.#options = options;
   }
 
-  /** By container id. */
+  /** The key is the container id. */
   get byContainer(): ReadonlyMap<string, string> {
     return this.#byContainer;
   }

@@ -12,7 +12,7 @@ const directories = ["/etc/cdi", "/var/run/cdi"] as const;
 export interface CdiSpec {
   readonly kind?: string;
   readonly devices?: readonly { readonly name?: string; readonly containerEdits?: ContainerEdits }[];
-  /** For each container that gets any of the devices. */
+  /** These edits apply to each container that gets any of the devices. */
   readonly containerEdits?: ContainerEdits;
 }
 

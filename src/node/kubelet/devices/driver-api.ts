@@ -30,7 +30,7 @@ export interface DriverMethods {
   readonly unprepare: PluginMethod<ClaimsRequest, MessageOf<typeof UnprepareResponse>>;
 }
 
-/** To prepare a device may take long: it may have to be programmed. */
+/** Preparing a device may take long, because it may have to be programmed. */
 const timeoutMs = 45_000;
 
 const methodsOf = (version: string): DriverMethods => {

@@ -42,7 +42,7 @@ export class Drivers {
   }
 
   start(): void {
-    // For drivers that went away while the kubelet was down.
+    // Drivers may have gone away while the kubelet was down.
     this.#deleteSlicesLater();
   }
 

@@ -37,7 +37,7 @@ const releaseRetryMs = 5_000;
 export class PreparedClaims {
   readonly #options: PreparedClaimsOptions;
   readonly #records: ClaimRecords;
-  /** By uid of the claim: pods that share a claim prepare and release it one after another. */
+  /** Each claim has a lock under its uid, so pods that share a claim prepare and release it one after another. */
   readonly #locks = new KeyedLock();
   readonly #pauses = new Set<() => void>();
   #isStopped = false;

@@ -49,9 +49,9 @@ export interface EvictionManagerOptions {
 const observePeriodMs = 2_000;
 /** If nothing could be done, the next attempt is after this time. */
 const attemptPeriodMs = 10_000;
-/** As long as upstream waits for the end of an evicted pod. */
+/** Upstream waits equally long for the end of an evicted pod. */
 const evictionTimeoutMs = 30_000;
-/** After a hard threshold. */
+/** This grace period applies after a hard threshold. */
 export const graceSecondsAtOnce = 1;
 
 export class EvictionManager {

@@ -14,7 +14,7 @@ import {
 const minute = 60_000;
 const gibibyte = 2 ** 30;
 
-/** Of a node with 1000 of each: what is available now. */
+/** Returns what is available now on a node with 1000 of each. */
 const supplies = (available: Partial<Record<EvictionSignal, number>>) =>
   Object.fromEntries(
     Object.entries(available).map(([signal, amount]) => [signal, { available: amount, capacity: 1000 }]),

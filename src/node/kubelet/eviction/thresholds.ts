@@ -22,7 +22,7 @@ export interface Threshold {
   readonly minimumReclaim?: ThresholdValue;
 }
 
-/** By signal, as the flags give them. */
+/** The thresholds by signal, as the flags give them. */
 export interface ThresholdSettings {
   readonly hard: ReadonlyMap<EvictionSignal, ThresholdValue>;
   readonly soft: ReadonlyMap<EvictionSignal, ThresholdValue>;
@@ -123,7 +123,7 @@ function parseValue(text: string): ThresholdValue | undefined {
   return amount > 0 ? { type: "amount", amount } : undefined;
 }
 
-/** In bytes, inodes or processes. */
+/** Returns the amount in bytes, inodes or processes. */
 export function amountOf(value: ThresholdValue, { capacity }: Supply): number {
   if (value.type === "amount") return value.amount;
   return Math.floor(value.part * Math.min(capacity, value.capacityMax ?? Number.POSITIVE_INFINITY));

@@ -3,7 +3,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "#node/runtime/index.ts";
 import { podRequests } from "../pod/pod-spec.ts";
 
-/** Of all instances of the container. */
+/** The use of all instances of the container. */
 export interface ContainerUse extends ContainerDiskSpace {
   readonly name: string;
   /** The working set. */
@@ -24,7 +24,7 @@ export interface Shortage {
   readonly hasDedicatedImageFs: boolean;
 }
 
-/** As upstream's messages call it. */
+/** Returns the name that upstream's messages use. */
 export function resourceOf(signal: EvictionSignal): "memory" | "ephemeral-storage" | "inodes" | "pids" {
   if (signal === "memory.available") return "memory";
   if (signal === "pid.available") return "pids";

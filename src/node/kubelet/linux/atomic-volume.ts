@@ -102,7 +102,7 @@ async function writeOne(root: string, { path, content, mode }: VolumeFile, owner
   await mkdir(dirname(full), { recursive: true });
   await writeFile(full, content);
   if (owner.uid !== undefined || owner.gid !== undefined) await chown(full, owner.uid ?? 0, owner.gid ?? 0);
-  // After chown, which clears set-id bits. The umask does not apply to chmod.
+  // chmod comes after chown, which clears set-id bits. The umask does not apply to chmod.
   await chmod(full, mode);
 }
 

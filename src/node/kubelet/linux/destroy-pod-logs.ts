@@ -1,4 +1,4 @@
-/** For `agent reset`: removes the logs of the pods of this node, and the links to them. */
+/** Removes the logs of the pods of this node, and the links to them, for `agent reset`. */
 import { createPodLogs } from "../containers/pod-logs.ts";
 import { createLinuxHost } from "./linux-host.ts";
 

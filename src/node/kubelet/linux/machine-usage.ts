@@ -27,7 +27,7 @@ export async function readFileSystem(path: string): Promise<FileSystemUsage> {
   };
 }
 
-/** By number of the device. The device behind a mounted file system never changes. */
+/** The key is the number of the device. The device behind a mounted file system never changes. */
 const devices = new Map<number, string>();
 
 async function deviceOf(path: string): Promise<string> {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { OpenedPath } from "../host.ts";
 
 const chunkBytes = 64 * 1024;
-/** Also: a socket, and a loop of links. */
+/** A socket and a loop of links count as missing, too. */
 const missing = ["ENOENT", "ENOTDIR", "ENXIO", "ELOOP", "ENAMETOOLONG"];
 
 export async function openBelow(root: string, relative: string): Promise<OpenedPath | undefined> {

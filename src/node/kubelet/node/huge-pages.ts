@@ -28,7 +28,10 @@ export function hugePageLimits(pod: Pod, container: Container, pools: readonly H
     .map(({ pageBytes }) => ({ pageBytes, bytes: units(limits[prefix + format(pageBytes)]) }));
 }
 
-/** For an emptyDir with the medium `HugePages` or `HugePages-<size>`. Throws unless the pod has asked for such pages. */
+/**
+ * Returns the page size of an emptyDir with the medium `HugePages` or `HugePages-<size>`. Throws unless the pod has
+ * asked for such pages.
+ */
 export function pageBytesOf(pod: Pod, medium: string): number {
   const all = [specOf(pod), ...containersOf(pod).map(({ container }) => container)];
   const names = all.flatMap(({ resources }) => Object.keys(resources?.limits ?? {}));

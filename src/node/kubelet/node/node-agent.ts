@@ -35,7 +35,7 @@ export class NodeAgent {
     this.#lease = new NodeLease({ ...options, durationSeconds: options.leaseDurationSeconds });
   }
 
-  /** As last read or written; undefined before registration. */
+  /** Returns the Node as it was last read or written, or undefined before registration. */
   get node(): Node | undefined {
     return this.#object.latest;
   }

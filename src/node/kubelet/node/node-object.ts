@@ -23,7 +23,7 @@ export class NodeObject {
     this.#options = options;
   }
 
-  /** As last read or written; undefined before registration. */
+  /** Returns the Node as it was last read or written, or undefined before registration. */
   get latest(): Node | undefined {
     return this.#node;
   }
@@ -51,7 +51,10 @@ export class NodeObject {
     this.#node = await this.#options.client.patch(resourceReferences.nodes, name, patch, { type: "merge" });
   }
 
-  /** False: another client has changed the object, which is read now; try again. */
+  /**
+   * Resolves with false if another client has changed the object. The object is then read again, and the caller tries
+   * again.
+   */
   async writeStatus(given?: NodeFacts): Promise<boolean> {
     const { world, client, statusPeriodMs } = this.#options;
     const facts = given ?? (await this.#options.facts());

@@ -3,7 +3,7 @@ import type { World } from "#lib/base/index.ts";
 import { callSocket, type ClientMethod, type Init } from "#lib/grpc/index.ts";
 
 export interface PluginMethod<Request, Response> extends ClientMethod<Request, Response> {
-  /** Default: 10 seconds. */
+  /** The default is 10 seconds. */
   readonly timeoutMs?: number;
 }
 

@@ -9,7 +9,7 @@ import { getInfo, notifyRegistrationStatus, type PluginInfo } from "./registrati
 
 /** `T`: what the kubelet needs to use a plugin of this type. */
 export interface PluginHandler<T> {
-  /** As plugins name it, e.g. `CSIPlugin`. */
+  /** The type has the name that plugins use, e.g. `CSIPlugin`. */
   readonly type: string;
   /** Rejects with the reason for a refusal, which the plugin is told. The registry tries again later. */
   accept(plugin: PluginInfo): Promise<T>;
@@ -51,7 +51,7 @@ const retryMaxMs = 60_000;
 export class PluginRegistry {
   readonly #options: PluginRegistryOptions;
   readonly #handlers = new Map<string, PluginHandler<unknown>>();
-  /** By file name of the socket. */
+  /** The key is the file name of the socket. */
   readonly #registered = new Map<string, Registration>();
   /** Sockets whose registration has failed, and the number of tries. */
   readonly #failed = new Map<string, { readonly id: string; readonly tries: number }>();
@@ -64,7 +64,7 @@ export class PluginRegistry {
     this.#options = options;
   }
 
-  /** To be called before `start`. */
+  /** The caller must call this method before `start`. */
   handle<T>(handler: PluginHandler<T>): Plugins<T> {
     this.#handlers.set(handler.type, handler);
     const get = (name: string) => this.#get(handler.type, name) as T | undefined;

@@ -16,7 +16,7 @@ export interface Room {
 
 export interface AdmissionInput extends Room {
   readonly pod: Pod;
-  /** Of the node. */
+  /** The pressure conditions of the node. */
   readonly pressure: ReadonlySet<PressureCondition>;
   readonly features: RuntimeVersion;
 }

@@ -26,7 +26,7 @@ export interface ContainerStatusInput {
   readonly plan: Pick<PodPlan, "waiting" | "finished">;
   readonly runtimeName: string;
   readonly features: Pick<RuntimeVersion, "recursiveReadOnlyMounts">;
-  /** By container id. */
+  /** The key is the container id. */
   readonly terminationMessages: ReadonlyMap<string, string>;
 }
 
@@ -107,7 +107,7 @@ function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWit
   return view.replaced.has(exited.id) ? { reason: "ContainerCreating" } : undefined;
 }
 
-/** For a container without records in the runtime: it was never created, or its records are lost. */
+/** Returns the state of a container without records in the runtime. It was never created, or its records are lost. */
 function stateWithoutInstance(
   input: ContainerStatusInput,
   { container, role }: ContainerWithRole,

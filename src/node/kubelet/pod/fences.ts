@@ -23,7 +23,7 @@ export class Fences {
   readonly #options: FencesOptions;
   /** When the last heartbeat that was taken had been sent. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
-  /** By sandbox id: a time before which its fence cannot have ended. */
+  /** `#ends` maps a sandbox id to a time before which its fence cannot have ended. */
   readonly #ends = new Map<string, number>();
   readonly #busy = new Set<string>();
 

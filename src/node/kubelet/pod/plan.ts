@@ -37,7 +37,7 @@ import {
 
 export interface PodView {
   readonly nowMs: number;
-  /** With the sizes that are allocated. */
+  /** The pod has the sizes that are allocated. */
   readonly pod: Pod;
   /** An earlier plan has found the pod finished. The exits of its sidecars change nothing about that. */
   readonly isFinished: boolean;
@@ -55,11 +55,14 @@ export interface PodView {
   readonly sandboxRetryAtMs: number;
   /** The longest delay before the restart of a container. Default: 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
-  /** By container name. */
+  /** The key is the container name. */
   readonly lastStarts: ReadonlyMap<string, LastStart>;
   readonly probes: (containerId: string) => ProbeResult;
   readonly resize: ResizeView;
-  /** By id: the instances that the kubelet has stopped in order to start them again, whatever their exit code. */
+  /**
+   * `replaced` holds, by id, the instances that the kubelet has stopped in order to start them again, whatever their
+   * exit code.
+   */
   readonly replaced: ReadonlyMap<string, StopReason>;
 }
 
@@ -105,7 +108,7 @@ export type PodAction =
       readonly round: number;
       /** Id of an instance of this attempt that was created but never ran. */
       readonly leftover?: string;
-      /** In force for the next restart. */
+      /** The back-off is in force for the next restart. */
       readonly backoff?: Backoff;
     }
   | {
@@ -133,7 +136,7 @@ export type StopReason =
 
 export interface PodPlan {
   readonly actions: readonly PodAction[];
-  /** When to plan again if nothing changes until then. */
+  /** The pod is planned again at this time if nothing changes until then. */
   readonly wakeAtMs?: number;
   /** Why containers are held back, by container name. */
   readonly waiting: ReadonlyMap<string, { readonly reason: string; readonly message: string }>;
@@ -328,7 +331,8 @@ export const isHooked = ({ busy }: Pick<PodView, "busy">, { container }: Contain
 function planAppContainers(builder: PlanBuilder, sandbox: SandboxStatus): void {
   for (const target of containersOf(builder.view.pod)) {
     if (target.role !== "app") continue;
-    // Of all sandboxes: under OnFailure a container that succeeded does not run again in a new sandbox.
+    // The instances of all sandboxes count: under OnFailure a container that succeeded does not run again in a new
+    // sandbox.
     const latest = instancesOf(builder.view.containers, target.container.name)[0];
     if (latest?.state === "exited" && !isRestarted(builder.view, target, latest)) continue;
     planContainer(builder, sandbox, target, latest);
@@ -353,7 +357,7 @@ function planContainer(
   target: ContainerWithRole,
   latest: ContainerStatus | undefined,
 ): void {
-  if (latest && isLive(latest)) return planRotation(builder, target.container, latest);
+  if (latest && isLive(latest)) return planReplacement(builder, target.container, latest);
   const { view } = builder;
   const { name } = target.container;
   const { failure, backoff: previous } = view.lastStarts.get(name) ?? {};
@@ -375,7 +379,7 @@ function planContainer(
   });
 }
 
-function planRotation(builder: PlanBuilder, container: Container, running: ContainerStatus): void {
+function planReplacement(builder: PlanBuilder, container: Container, running: ContainerStatus): void {
   const { view } = builder;
   if (view.busy.has(startingKey(container.name))) return;
   const { failed } = view.probes(running.id);

@@ -60,7 +60,7 @@ export function podStatusOf(input: StatusInput): PodStatus {
 const endWaiting = (status: ApiContainerStatus): ApiContainerStatus =>
   status.state?.waiting ? { ...status, state: { terminated: unknownEnd } } : status;
 
-/** Only for pods with pod-level resources. For all others, the statuses of the containers say the same. */
+/** Only pods with pod-level resources get these fields. For all others, the statuses of the containers say the same. */
 function podLevelResourcesOf({ pod, resize }: PodView): Pick<PodStatus, "allocatedResources" | "resources"> {
   if (!hasPodLevelResources(specOf(pod))) return {};
   const resources = (resize.inProgress && pod.status?.resources) || specOf(pod).resources;
@@ -91,7 +91,7 @@ interface OwnCondition {
   readonly isTrue: boolean;
   readonly reason?: string;
   readonly message?: string | undefined;
-  /** Default: that of the pod. */
+  /** The default is the generation of the pod. */
   readonly generation?: number | undefined;
 }
 

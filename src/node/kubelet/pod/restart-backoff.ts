@@ -56,7 +56,7 @@ export function decideRestart(
   return { type: "wait", delayMs: inForce!.delayMs, untilMs: nowMs + remainingMs };
 }
 
-/** The back-off that must have been in force after so many attempts. */
+/** Returns the back-off that must have been in force after this number of attempts. */
 function backoffFromAttempts({ attempt, startedAtMs, finishedAtMs }: EndedRun): Backoff | undefined {
   if (attempt === 0 || finishedAtMs - startedAtMs > resetMs) return undefined;
   return { delayMs: Math.min(initialMs * 2 ** Math.min(attempt - 1, 10), maxMs), sinceMs: startedAtMs };

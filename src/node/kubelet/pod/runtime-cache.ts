@@ -12,7 +12,7 @@ export interface RuntimePod {
 }
 
 export interface RuntimeCache {
-  /** At least as new as the moment of the call. */
+  /** The result is at least as new as the moment of the call. */
   pod(uid: string): Promise<RuntimePod>;
   /** Uids of all pods that the runtime knows. */
   uids(): Promise<readonly string[]>;

@@ -23,7 +23,7 @@ export interface ProbeTarget {
    * Last reported of this instance. A restarted kubelet begins with it, or ready pods would be unready for a moment.
    */
   readonly reported: { readonly started: boolean; readonly ready: boolean };
-  /** Of a terminating pod only readiness is probed. */
+  /** A terminating pod gets only its readiness probes. */
   readonly isTerminating: boolean;
 }
 

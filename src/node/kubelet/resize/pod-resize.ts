@@ -49,7 +49,7 @@ export interface ResizeView {
   readonly dueAtMs?: number | undefined;
   /** Ids of the containers that get their new size by a restart. */
   readonly restarts: ReadonlySet<string>;
-  /** By id, of running containers. */
+  /** `inForce` holds the sizes of running containers by id. */
   readonly inForce: ReadonlyMap<string, ContainerSize>;
   readonly pending?: (ResizeRefusal & { readonly generation: number | undefined }) | undefined;
   readonly inProgress?: { readonly error: string | undefined; readonly generation: number | undefined } | undefined;

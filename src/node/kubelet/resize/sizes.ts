@@ -12,7 +12,7 @@ import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts"
 export interface PodSizes {
   /** `spec.resources` */
   readonly pod?: ResourceRequirements | undefined;
-  /** Of init and app containers, by name. */
+  /** `containers` holds the sizes of init and app containers by name. */
   readonly containers: Readonly<Record<string, ResourceRequirements>>;
 }
 

@@ -143,7 +143,7 @@ function listen(server: Server, { address, port }: KubeletServerOptions): Promis
   });
 }
 
-/** Undefined: the target is no path. */
+/** Returns undefined if the target is no path. */
 function requestOf(incoming: IncomingMessage, signal: AbortSignal): Request | undefined {
   if (!incoming.url?.startsWith("/")) return undefined;
   const headers = new Headers();

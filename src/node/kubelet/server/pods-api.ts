@@ -34,7 +34,7 @@ const queuedBytesMax = 16 * 2 ** 20;
 export class PodsApi {
   /** False until each pod of the node has a worker. */
   isReady = false;
-  /** By uid. */
+  /** The key is the uid. */
   readonly #pods = new Map<string, Pod>();
   readonly #watchers = new Set<Watcher>();
 

@@ -23,7 +23,7 @@ interface Pair {
 export interface PortForwardOptions {
   readonly world: World;
   readonly transport: Transport;
-  /** Of the query. With SPDY, each connection names its port. */
+  /** These ports come from the query. With SPDY, each connection names its port. */
   readonly ports: readonly number[];
   readonly dial: (port: number) => Promise<ByteStream>;
 }

@@ -51,7 +51,7 @@ export function remoteCommandSession({
   readonly runtime: Runtime;
   readonly transport: Transport;
   readonly containerId: string;
-  /** As in the spec of the container. */
+  /** The value comes from the spec of the container. */
   readonly stdinOnce: boolean;
 }): SessionOptions {
   const { stdin, tty } = streams;

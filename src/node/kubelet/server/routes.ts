@@ -46,7 +46,7 @@ export interface KubeletApiOptions {
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
   readonly check: ((query: URLSearchParams) => Promise<object>) | undefined;
-  /** For `/configz`. */
+  /** `/configz` serves this object. */
   readonly configuration: () => object;
 }
 

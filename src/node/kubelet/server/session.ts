@@ -19,7 +19,7 @@ export interface SessionOptions {
   readonly serve: (stream: ByteStream, protocol: string) => Promise<void>;
 }
 
-/** Undefined: the request has no upgrade that the kubelet knows. */
+/** Returns undefined if the request has no upgrade that the kubelet knows. */
 export function transportOf(request: Request): Transport | undefined {
   const upgrade = (request.headers.get("Upgrade") ?? "").toLowerCase();
   return upgrade === "websocket" ? "websocket" : upgrade.startsWith("spdy/3.1") ? "spdy" : undefined;

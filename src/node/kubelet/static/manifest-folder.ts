@@ -22,9 +22,12 @@ const fileBytesMax = 3 * 2 ** 20;
 
 export class ManifestFolder {
   readonly #options: ManifestFolderOptions;
-  /** By file name: the last valid content. A file that is being written, or that has a mistake, stops no pod. */
+  /**
+   * `#pods` maps a file name to its last valid content. A file that is being written, or that has a mistake, stops no
+   * pod.
+   */
   #pods = new Map<string, Pod>();
-  /** By file name: the problem that was reported last. */
+  /** `#problems` maps a file name to the problem that was reported last. */
   #problems = new Map<string, string>();
   #reading: Promise<void> = Promise.resolve();
   #isQueued = false;

@@ -13,7 +13,7 @@ import { mirrorPodOf } from "./manifest.ts";
 export interface MirrorPodsOptions {
   readonly world: World;
   readonly client: Client;
-  /** Of this node. */
+  /** The pods of this node. */
   readonly pods: Informer<Pod>;
   readonly statuses: StatusWriter;
   readonly staticPods: () => readonly Pod[];
@@ -25,7 +25,7 @@ const retryMs = 2_000;
 
 export class MirrorPods {
   readonly #options: MirrorPodsOptions;
-  /** By uid: the static pods and mirror pods about which a request was sent lately. */
+  /** `#busy` holds, by uid, the static pods and mirror pods about which a request was sent lately. */
   readonly #busy = new Map<string, Cancel>();
   #isStopped = false;
 

@@ -24,7 +24,7 @@ export class StaticPods {
   readonly #folder: ManifestFolder;
   /** By `namespace/name`, as the files have them. */
   #wanted: ReadonlyMap<string, Pod> = new Map();
-  /** By uid: the pods that have a worker, with their status. */
+  /** `#running` holds, by uid, the pods that have a worker, with their status. */
   readonly #running = new Map<string, Pod>();
 
   constructor(options: StaticPodsOptions) {

@@ -54,7 +54,7 @@ export function formatResourceMetrics({ usage, pods }: NodeSample): string {
   ].join("");
 }
 
-/** For scrapes without a sample. */
+/** A scrape without a sample gets this metric, too. */
 export const scrapeErrors = (value: 0 | 1): string =>
   [families.error, families.formerError].map((each) => formatFamily(each, [{ labels: "", value }])).join("");
 

@@ -18,7 +18,7 @@ export interface NodeSample {
 export interface PodSample {
   readonly pod: Pod;
   readonly sandbox: SandboxStatus;
-  /** Of all containers that the pod has had. */
+  /** The processor time of all containers that the pod has had. */
   readonly cpuNs: number;
   readonly network: NetworkUsage | undefined;
   readonly containers: readonly ContainerSample[];

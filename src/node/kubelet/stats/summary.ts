@@ -7,7 +7,7 @@ import type { ContainerSample, NodeSample, PodSample } from "./sampler.ts";
 
 export interface SummaryInput {
   readonly sample: NodeSample;
-  /** For averages. */
+  /** Averages need the previous sample. */
   readonly previous: NodeSample | undefined;
   /** All images together. */
   readonly imageBytes: number;

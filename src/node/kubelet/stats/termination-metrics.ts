@@ -14,7 +14,10 @@ export class TerminationCounts {
 
   /** Returns the function that gets each later status of one pod. The ends in `first` are those of an earlier kubelet. */
   follow(first: PodStatus = {}): (status: PodStatus) => void {
-    /** By name: the ids of the last two ends. After a back-off, a status shows the end before the last one again. */
+    /**
+     * `known` maps a name to the ids of the last two ends. After a back-off, a status shows the end before the last one
+     * again.
+     */
     const known = new Map<string, readonly (string | undefined)[]>();
     const newEnds = (status: PodStatus) =>
       endsOf(status).filter(({ name, containerID }) => {

@@ -6,7 +6,7 @@ import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.t
 export function createHostPaths(of: PodMountsOptions): VolumePlugin {
   const { host } = of;
   const mounts = createPodMounts(of, "local-volume");
-  /** By device. Two pods may start at once, and only one of them may format it. */
+  /** Each device has a lock. Two pods may start at once, and only one of them may format it. */
   const locks = new KeyedLock();
 
   async function setUp(path: string, request: VolumeRequest): Promise<ReadyVolume> {

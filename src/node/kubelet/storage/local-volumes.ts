@@ -33,7 +33,7 @@ interface Copy {
 
 export class LocalVolumes implements VolumePlugin {
   readonly #options: LocalVolumesOptions;
-  /** By path of the target: copies that are under way, or whose outcome has not been fetched. */
+  /** `#copies` holds, by path of the target, the copies that are under way, or whose outcome has not been fetched. */
   readonly #copies = new Map<string, Copy>();
   readonly #turns = new Semaphore(copiesAtOnce);
 

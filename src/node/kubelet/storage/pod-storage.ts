@@ -42,9 +42,9 @@ const usageWaitMs = 1_000;
 
 export class PodStorage {
   readonly #options: PodStorageOptions;
-  /** By uid of the pod and name of the volume. */
+  /** The outer key is the uid of the pod, and the inner key is the name of the volume. */
   readonly #pods = new Map<string, Map<string, Entry>>();
-  /** By name of a `ReadWriteOncePod` volume: the uid of the pod that has it. */
+  /** `#holders` maps the name of a `ReadWriteOncePod` volume to the uid of the pod that has it. */
   readonly #holders = new Map<string, string>();
 
   constructor(options: PodStorageOptions) {

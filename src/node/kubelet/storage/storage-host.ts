@@ -30,22 +30,22 @@ export interface StorageHost {
   prepareLocal(path: string, sizeBytes: number): Promise<LocalState>;
   /** `to` appears when the copy is complete and on disk. `sizeBytes` 0: no limit. Nothing else may write to `to`. */
   copyLocal(copy: LocalCopyPaths, signal: AbortSignal): Promise<void>;
-  /** Also removes an incomplete copy. Does nothing for a missing path. */
+  /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
 }
 
 export interface NfsShare {
   readonly server: string;
   readonly path: string;
-  /** As for `mount -o`. */
+  /** The options are those of `mount -o`. */
   readonly options: readonly string[];
 }
 
 export interface Disk {
   readonly device: string;
-  /** Undefined: the file system that the device has; a new one is ext4. */
+  /** Undefined stands for the file system that the device has. A new one is ext4. */
   readonly fsType: string | undefined;
-  /** As for `mount -o`. */
+  /** The options are those of `mount -o`. */
   readonly options: readonly string[];
   /** Whether a blank device gets a file system. */
   readonly mayFormat: boolean;

@@ -30,7 +30,7 @@ export interface ReadyVolume {
   /** The kubelet gives the files to the pod's `fsGroup`. */
   readonly takesGroup: boolean;
   readonly refreshAtMs?: number;
-  /** Undefined: the volume does not tell. */
+  /** Resolves with undefined if the volume does not report its usage. */
   usage(): Promise<FileSystemUsage | undefined>;
   /**
    * The node's part of an expansion to the capacity of `volume`. Idempotent. `isWithdrawn`: the claim now asks for less,

@@ -49,7 +49,7 @@ const syncTimeoutMs = 10_000;
 
 export class CertificateSources {
   readonly #options: CertificateSourcesOptions;
-  /** By the uid of the pod and `slotKey`. */
+  /** The outer key is the uid of the pod, and the inner key is `slotKey`. */
   readonly #pods = new Map<string, Map<string, Slot>>();
   #informers: Informers | undefined;
 

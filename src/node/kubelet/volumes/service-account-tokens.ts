@@ -19,7 +19,7 @@ const ageMaxMs = 24 * 3_600_000;
 
 export class ServiceAccountTokens {
   readonly #options: { readonly world: World; readonly client: Client };
-  /** By pod and `tokenKey`. */
+  /** The outer key is the pod, and the inner key is `tokenKey`. */
   readonly #tokens = new Map<string, Map<string, Token>>();
 
   constructor(options: { readonly world: World; readonly client: Client }) {
@@ -53,7 +53,7 @@ export class ServiceAccountTokens {
     return renewAtMs;
   }
 
-  /** By `tokenKey`. */
+  /** Returns the tokens of a pod by `tokenKey`. */
   of(podUid: string): ReadonlyMap<string, string> {
     return new Map([...(this.#tokens.get(podUid) ?? [])].map(([key, { text }]) => [key, text]));
   }

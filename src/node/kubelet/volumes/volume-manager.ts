@@ -35,7 +35,7 @@ export interface VolumeManager {
   ): Promise<readonly Mount[]>;
   /** Volumes with `volumeMode: Block`. */
   devicesOf(pod: Pod, container: Container): readonly DeviceMapping[];
-  /** On the host. The pod must have a volume of that name. */
+  /** Returns the directory on the host. The pod must have a volume of that name. */
   directoryOf(pod: Pod, volumeName: string): string;
 }
 

@@ -616,7 +616,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     using connection = client.namespace.connect(vip, 80);
     using accepted = listener.accept();
     await proxy.stop();
-    // Nobody runs: the rules do.
+    // No process runs here: the rules do the work.
     expect(talk(client.namespace, vip, 80, listener)).toBe(client.ip);
     services.delete(service("gone", "", []));
     proxy = newProxy();

@@ -2,7 +2,7 @@
 import type { IpFamily, Logger } from "#lib/base/index.ts";
 import { forgetConnections, forgetUnanswered, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import type { Dataplane } from "../dataplane.ts";
-import { commitChange, emptyState, planChange, planRotation } from "../rules/nft-diff.ts";
+import { commitChange, emptyState, planChange, planReplacement } from "../rules/nft-diff.ts";
 import { addEndpointChain, beginTable, type Layout } from "../rules/nft-layout.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
@@ -46,7 +46,7 @@ export class NftDataplane implements Dataplane {
     const [first, second] = tableNames(this.#options.table);
     const layout = { ...this.#options, table: old === first ? second : first };
     const batch = beginTable(layout);
-    const change = planRotation(this.family, frontends);
+    const change = planReplacement(this.family, frontends);
     for (const chain of change.newChains) addEndpointChain(batch, layout, chain);
     for (const [set, elements] of change.add) batch.addElements(layout.table, set, elements);
     prepareHost(layout);

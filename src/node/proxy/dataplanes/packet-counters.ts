@@ -10,7 +10,7 @@ import { addLookups, serviceKey, setNames } from "../rules/nft-layout.ts";
 
 const table = "kubun-traffic";
 const map = setNames.services;
-/** After connection tracking, before the proxy's own chains. */
+/** The chain runs after connection tracking, before the proxy's own chains. */
 const priority = -120;
 
 export class NftPacketCounters implements PacketCounters {

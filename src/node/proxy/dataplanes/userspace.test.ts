@@ -191,7 +191,7 @@ describe("userspace dataplane", () => {
         close: () => done.resolve(),
       },
     });
-    // Nobody reads: the sender comes to a stop far below the total, held by buffers of the kernel.
+    // The receiver does not read, so the sender comes to a stop far below the total, held by buffers of the kernel.
     let last = -1;
     while (sent !== last) {
       last = sent;

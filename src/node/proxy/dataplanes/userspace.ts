@@ -15,7 +15,7 @@ import { EndpointChooser } from "../rules/sessions.ts";
 export interface UserspaceOptions {
   readonly world: World;
   readonly family: IpFamily;
-  /** Default: all addresses of the family. */
+  /** The default is all addresses of the family. */
   readonly hostname?: string;
 }
 
@@ -23,7 +23,7 @@ export interface UserspaceOptions {
 const connectAttemptsMax = 3;
 /** A UDP flow ends when both sides have been silent for this long. */
 const udpIdleMs = 60_000;
-/** Per node port. Further clients' datagrams are dropped until a flow ends. */
+/** The limit applies to each node port. Further clients' datagrams are dropped until a flow ends. */
 const udpFlowsMax = 4096;
 
 /** Bun's options for IPV6_V6ONLY, which its types lack: the dataplane of IPv4 has sockets of its own on the same ports. */

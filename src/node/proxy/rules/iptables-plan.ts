@@ -181,7 +181,7 @@ function match(frontend: Frontend): string {
   return `${address} -p ${protocol} -m ${protocol} --dport ${frontend.port}`;
 }
 
-/** At most 28 characters, the limit of iptables; the same for the same frontend on every node. */
+/** The name has at most 28 characters, the limit of iptables. A frontend has the same name on every node. */
 function chainOf(frontend: Frontend, audience: "I" | "E" | "S"): string {
   return `${chainPrefix}${audience}-${hash(frontend.key)}${hash(`${frontend.key}+`)}`;
 }

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { notReady, ready, service, slice, terminating, testNode } from "#test/netns/objects.ts";
-import { commitChange, elementId, emptyState, planChange, planRotation } from "./nft-diff.ts";
+import { commitChange, elementId, emptyState, planChange, planReplacement } from "./nft-diff.ts";
 import { chainName, type SetElement } from "./nft-layout.ts";
 import { planService } from "../plan.ts";
 import { RuleTable } from "../rule-table.ts";
@@ -101,7 +101,7 @@ test("incremental changes end where a fresh start would, and packets go where th
           for (const elements of change.add.values()) kernel.add(elements);
           commitChange(state, change);
           const fresh = new Kernel();
-          const replacement = planRotation("IPv4", table.frontends());
+          const replacement = planReplacement("IPv4", table.frontends());
           for (const elements of replacement.add.values()) fresh.add(elements);
           expect(new Map([...kernel.elements].toSorted())).toEqual(new Map([...fresh.elements].toSorted()));
           expect(state.hairpins).toEqual(new Map(replacement.hairpins));

@@ -1,4 +1,4 @@
-/** From changed frontends to changed set elements and chains of the nf_tables layout. Pure. */
+/** Turns changed frontends into changed set elements and chains of the nf_tables layout. The code is pure. */
 import type { IpFamily } from "#lib/base/index.ts";
 import type { Element } from "#lib/netlink/index.ts";
 import {
@@ -18,7 +18,7 @@ import type { FrontendChange } from "../rule-table.ts";
 export interface SharedState {
   /** Unused chains stay until the next replacement: there is one for each number of endpoints. */
   readonly chains: Set<string>;
-  /** By endpoint of this node: the number of frontends that lead to it. */
+  /** `hairpins` maps an endpoint of this node to the number of frontends that lead to it. */
   readonly hairpins: Map<string, number>;
 }
 
@@ -74,8 +74,11 @@ export function planChange(family: IpFamily, state: SharedState, changes: readon
   return { newChains: [...newChains.values()], remove: bySet(remove), add: bySet(add), hairpins };
 }
 
-/** As `planChange` from an empty state, without comparisons: the first replacement may have fifty thousand elements. */
-export function planRotation(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
+/**
+ * Does the same as `planChange` from an empty state, but without comparisons: the first replacement may have fifty
+ * thousand elements.
+ */
+export function planReplacement(family: IpFamily, frontends: readonly Frontend[]): Omit<NftChange, "remove"> {
   const chains = new Map<string, EndpointChain>();
   const hairpins = new Map<string, number>();
   const add = new Map<SetName, SetElement[]>(Object.values(setNames).map((set) => [set, []]));

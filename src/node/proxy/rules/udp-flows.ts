@@ -13,7 +13,7 @@ const UDP = 17;
 
 /** Undefined when no flow can be stale, which saves reading the kernel's table. */
 export function staleUdpFlows(changes: readonly FrontendChange[]): ((flow: Connection) => boolean) | undefined {
-  /** By address and port of the frontend (no address: node port), its present endpoints. */
+  /** `present` maps address and port of a frontend to its present endpoints. A node port has no address. */
   const present = new Map<string, ReadonlySet<string>>();
   for (const { before, after } of changes) {
     const frontend = after ?? before;
@@ -29,7 +29,9 @@ export function staleUdpFlows(changes: readonly FrontendChange[]): ((flow: Conne
   };
 }
 
-/** Also true for a new frontend and for its first endpoint: earlier flows are tracked without translation. */
+/**
+ * The result is also true for a new frontend and for its first endpoint: earlier flows are tracked without translation.
+ */
 function losesEndpoints(before: Frontend | undefined, after: Frontend | undefined): boolean {
   const old = endpointKeys(before);
   if (old.length === 0) return true;

@@ -4,7 +4,7 @@ import { type ClientMethod, connectGrpc, type GrpcConnection, type Init, RpcErro
 import { RuntimeError, type RuntimeErrorType } from "../types.ts";
 
 export interface CallOptions {
-  /** Default: two minutes, as upstream's `--runtime-request-timeout`. */
+  /** The default is two minutes, which equals upstream's `--runtime-request-timeout`. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -76,12 +76,12 @@ export class CriConnection {
 export const hasCode = (error: unknown, code: RpcError["code"]): boolean =>
   error instanceof RpcError && error.code === code;
 
-/** For `catch`: resolves with undefined if the runtime does not know the id. */
+/** This handler for `catch` ignores the error that the runtime does not know the id. */
 export function ignoreNotFound(error: unknown): undefined {
   if (!hasCode(error, "NotFound")) throw error;
 }
 
-/** For `catch`. */
+/** Makes a handler for `catch`. */
 export const rethrowAs =
   (type: RuntimeErrorType) =>
   (error: unknown): never => {

@@ -47,7 +47,7 @@ import { bufferedSession, openSession } from "./streams.ts";
 
 export interface CriRuntimeOptions {
   readonly world: World;
-  /** For sockets and mounts. Its path also tells this node's pods from others of the same runtime. */
+  /** The directory holds sockets and mounts. Its path also tells this node's pods from others of the same runtime. */
   readonly directory: string;
   readonly socketPath: string;
   readonly network: PodNetwork;
@@ -76,7 +76,7 @@ export function createCriRuntime(options: CriRuntimeOptions): Runtime {
 }
 
 class CriRuntime implements Runtime {
-  /** From the start on the runtime's own: tools expect ids such as `containerd://…` in the status of pods. */
+  /** The start sets the runtime's own name, because tools expect ids such as `containerd://…` in the status of pods. */
   name = "cri";
   readonly images: ImageService;
   readonly #options: CriRuntimeOptions;
@@ -85,7 +85,7 @@ class CriRuntime implements Runtime {
   readonly #usage: ProcessUsage;
   readonly #cgroups: CgroupLayout | undefined = detectCgroups();
   readonly #locks = new KeyedLock();
-  /** By sandbox. */
+  /** The key is the sandbox. */
   readonly #ips = new Map<string, readonly string[]>();
   /** Sandboxes that are being created, by the uid of the pod. The id is known when the CNI plugin has asked. */
   readonly #creating = new Map<string, { readonly config: SandboxConfig; id?: string }>();
@@ -221,7 +221,7 @@ class CriRuntime implements Runtime {
     return this.#attach(sandboxId, netnsPath, creating.config);
   }
 
-  /** For a sandbox that runs. It keeps its addresses if it has some. */
+  /** Connects a sandbox that runs. It keeps its addresses if it has some. */
   async #connect({ status, config, pid }: SandboxRecord): Promise<void> {
     if (!config.hostNetwork) await this.#attach(status.id, `/proc/${pid}/ns/net`, config);
   }

@@ -19,7 +19,7 @@ export interface DaemonAnswers {
   readonly runtimeVersion: string;
   /** Verbose. */
   readonly status: StatusResponse;
-  /** Undefined: the runtime lacks the call `RuntimeConfig`, as containerd 1 does. */
+  /** `cgroupDriver` is undefined if the runtime lacks the call `RuntimeConfig`, as containerd 1 does. */
   readonly cgroupDriver: number | undefined;
 }
 

@@ -23,10 +23,10 @@ export const keys = {
 } as const;
 
 export interface SandboxRecord {
-  /** Without addresses. */
+  /** The status has no addresses. */
   readonly status: SandboxStatus;
   readonly config: SandboxConfig;
-  /** Of a process in its namespaces; 0 if it is not ready. */
+  /** The pid of a process in the sandbox's namespaces. It is 0 if the sandbox is not ready. */
   readonly pid: number;
 }
 

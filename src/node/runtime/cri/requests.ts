@@ -27,7 +27,7 @@ export interface RequestContext {
   readonly cgroupVersion: 1 | 2;
 }
 
-/** Without the host ports, which the pod network opens. */
+/** The request lacks the host ports, which the pod network opens. */
 export function sandboxRequest(config: SandboxConfig, { owner, cgroupDriver }: RequestContext): PodSandboxConfig {
   return {
     metadata: { name: config.podName, uid: config.podUid, namespace: config.podNamespace, attempt: config.attempt },

@@ -64,7 +64,7 @@ export class DockerContainers {
     }
   }
 
-  /** As `inspect`, and listeners hear of it. */
+  /** Does the same as `inspect`, and tells the listeners. */
   async refresh(id: string): Promise<void> {
     const record = await this.inspect(id);
     if (record) this.notify(record);

@@ -53,7 +53,7 @@ export interface DockerRuntimeOptions {
   /** Holds files of sandboxes. Its path also tells this runtime's containers from others on the same daemon. */
   readonly directory: string;
   readonly network: PodNetwork;
-  /** Default: DOCKER_HOST, else /var/run/docker.sock. */
+  /** The default is DOCKER_HOST, else /var/run/docker.sock. */
   readonly socketPath?: string;
 }
 
@@ -67,14 +67,14 @@ class DockerRuntime implements Runtime {
   readonly #options: DockerRuntimeOptions;
   readonly #owner: string;
   readonly #containers: DockerContainers;
-  /** By sandbox. */
+  /** The key is the sandbox. */
   readonly #ips = new Map<string, readonly string[]>();
   readonly #usage: ProcessUsage;
   #client: Promise<Docker> | undefined;
   #daemon: DaemonFacts = { hasCgroupPaths: false };
   /** Where the daemon keeps images, if it runs on this machine. */
   #imageDirectory: string | undefined;
-  /** Absent: pods have no control groups of their own. */
+  /** If `#cgroups` is absent, pods have no control groups of their own. */
   #cgroups: CgroupLayout | undefined;
   #started: Promise<void> | undefined;
 

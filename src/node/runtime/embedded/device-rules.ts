@@ -7,7 +7,7 @@ import type { DeviceNode } from "./plan.ts";
 
 export interface DeviceRule {
   readonly type: "c" | "b";
-  /** Undefined: all. */
+  /** Undefined matches all numbers. */
   readonly major?: number;
   readonly minor?: number;
   /** A subset of `rwm`: read, write, create the node. */

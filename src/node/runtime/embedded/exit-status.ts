@@ -15,5 +15,5 @@ export function decodeExitStatus(status: number): ExitStatus | undefined {
 
 export const killedBy = (signal: number): ExitStatus => ({ exitCode: 128 + signal, signal });
 
-/** For a container whose monitor has vanished. Its real exit code is lost. */
+/** A container whose monitor has vanished gets this exit. Its real exit code is lost. */
 export const unknownExit = { exitCode: 255, signal: 0, reason: "Unknown" } as const;

@@ -52,7 +52,7 @@ export function enterSandbox(config: SandboxConfig, pause: number): Step[] {
 function prepareNetwork({ hostname, hostUsers }: SandboxConfig): Step[] {
   return [
     step("sethostname", "sethostname", [hostname, Buffer.byteLength(hostname)]),
-    // As other runtimes do: in a pod's own network, ports below 1024 and ping need no privilege.
+    // In a pod's own network, ports below 1024 and ping need no privilege. Other runtimes do the same.
     ...writeSysctl("net.ipv4.ip_unprivileged_port_start", "0"),
     ...writeSysctl("net.ipv4.ping_group_range", `0 ${(hostUsers ? 2 ** 31 : idsPerSandbox) - 1}`),
   ];

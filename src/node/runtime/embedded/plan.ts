@@ -57,18 +57,18 @@ export interface BindMount {
   readonly fd: Argument;
   readonly containerPath: string;
   readonly isDirectory: boolean;
-  /** For messages. */
+  /** Messages name this source. */
   readonly source: string;
 }
 
 export interface DeviceNode {
   readonly path: string;
-  /** Absent: the same path. */
+  /** The default is the same path as in the container. */
   readonly hostPath?: string;
   readonly mode: number;
   readonly device: number;
   readonly readOnly?: boolean;
-  /** Absent: those of root. */
+  /** The default is root. */
   readonly owner?: { readonly uid: number; readonly gid: number };
 }
 
@@ -81,9 +81,7 @@ export interface ContainerPlan extends ProcessPlan {
   readonly rootDirectory: string;
   readonly security: ContainerSecurity;
   readonly mounts: readonly BindMount[];
-  /** Absent: none. */
   readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
-  /** Absent: none. */
   readonly rootChanges?: RootChanges | undefined;
   /** Where the links of the image lead the working directory. Absent: it has none on its way. */
   readonly workingDirectoryTarget?: string;
@@ -97,7 +95,7 @@ export interface ContainerPlan extends ProcessPlan {
   readonly cgroups: CgroupLayout | undefined;
   /** Where the child reports that its mounts are complete and then waits, so that hooks can prepare its files. */
   readonly gate?: readonly [ready: number, go: number] | undefined;
-  /** Absent: the users of the host. */
+  /** If `users` is absent, the container has the users of the host. */
   readonly users?: ContainerUsers | undefined;
 }
 
@@ -118,7 +116,7 @@ export interface HookPlan {
   readonly mountNamespace: number;
   /** A detached copy of the host's mounts. */
   readonly host: number;
-  /** On the host: where the hook finds the container's root file system. */
+  /** The hook finds the container's root file system at this path of the host. */
   readonly rootDirectory: string;
   readonly stdio: readonly [stdin: number, stdout: number, stderr: number];
   readonly hook: ContainerHook;
@@ -163,7 +161,7 @@ function waitForHooks([ready, go]: readonly [number, number]): Step[] {
   return [step("write", "tell that mounts are there", [ready, "1", 1]), ...waitAt(go, "wait for hooks")];
 }
 
-/** For hooks: the host's mounts, with the container's mounts moved to the path that the hook expects. */
+/** A hook sees the host's mounts, with the container's mounts moved to the path that the hook expects. */
 export function planHook({ statusFd, mountNamespace, host, rootDirectory, stdio, hook }: HookPlan): readonly Step[] {
   const covered = "/proc";
   return [
@@ -368,7 +366,7 @@ function mountCgroups(layout: CgroupLayout | undefined, flags: number): Step[] {
     ...[...hierarchies.values()].flatMap((controllers) =>
       mountAt(`${target}/${controllers.join(",")}`, "cgroup", flags, controllers.join(",")),
     ),
-    // Without it, Java ignores all limits. EBUSY: it shares a hierarchy with other controllers.
+    // Without cpuset, Java ignores all limits. EBUSY means that it shares a hierarchy with other controllers.
     ...(layout.hasCpuset ? mountAt(`${target}/cpuset`, "cgroup", flags, "cpuset") : []).map((each) => ({
       ...each,
       tolerate: ["EEXIST", "EBUSY"] as const,

@@ -1,4 +1,4 @@
-/** From a container's configuration and its image to what execve gets. Pure. */
+/** Turns a container's configuration and its image into what execve gets. The code is pure. */
 import { resolveCapabilities } from "./capabilities.ts";
 import { defaultPath, parseSignal, signals } from "#lib/linux/index.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";

@@ -2,14 +2,17 @@
 import type { RuntimeErrorType } from "../types.ts";
 import type { ContainerState } from "./records.ts";
 
-/** On the shim's control socket. After `create` and `adopt`, the shim listens on the socket of the sandbox. */
+/**
+ * These requests go to the shim's control socket. After `create` and `adopt`, the shim listens on the socket of the
+ * sandbox.
+ */
 export type ControlRequest =
   | { readonly type: "create"; readonly sandboxId: string }
   /** Takes over a sandbox of an earlier shim. Fails when its pause process has ended. Idempotent. */
   | { readonly type: "adopt"; readonly sandboxId: string; readonly containerIds: readonly string[] }
   | { readonly type: "ping" };
 
-/** On the socket of a sandbox. All but `exec`, `attach` and `dial` may be repeated. */
+/** These requests go to the socket of a sandbox. All but `exec`, `attach` and `dial` may be repeated. */
 export type ShimRequest =
   /** Answered by a StateEvent per known container, then one for each change, for as long as the connection is open. */
   | { readonly type: "watch" }

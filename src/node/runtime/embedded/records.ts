@@ -33,9 +33,7 @@ export interface ContainerRecord {
   readonly imageId: string;
   /** Directories below the layer directory, topmost first. */
   readonly layers: readonly string[];
-  /** Absent: none. */
   readonly imageMounts?: readonly ResolvedImageMount[];
-  /** Absent: none. */
   readonly rootChanges?: RootChanges;
   readonly process: ProcessSpec;
   readonly stopSignal: number;
@@ -56,7 +54,7 @@ export interface DirectoryAttributes {
 }
 
 export interface ResolvedImageMount {
-  /** As `ContainerRecord.layers`. */
+  /** The layers have the same form as `ContainerRecord.layers`. */
   readonly layers: readonly string[];
   /** Absolute within the image, and free of symbolic links. */
   readonly path: string;

@@ -30,7 +30,7 @@ export type Argument =
 export interface Step {
   readonly call: SystemCall;
   readonly args: readonly Argument[];
-  /** For the error message, e.g. `mount proc on /proc`. */
+  /** The error message names the step with this text, e.g. `mount proc on /proc`. */
   readonly what: string;
   /** Errors after which the program goes on … */
   readonly tolerate?: readonly ErrnoName[];
@@ -94,7 +94,7 @@ export function depth(path: string): number {
   return path.split("/").filter(Boolean).length;
 }
 
-/** In the place of a step's index in a report to the shim: the second word is a pid. */
+/** In a report to the shim, this mark takes the place of a step's index if the second word is a pid. */
 export const pidMark = -1;
 
 export interface ForkOptions {

@@ -40,7 +40,7 @@ export function selfTar(binary: string): AsyncIterable<Uint8Array> {
     { type: "directory", name: "tmp", mode: 0o1777 },
     ...textFiles.map(([name, content]) => fileEntry(name, 0o644, Buffer.from(content))),
     ...[...files].sort(([a], [b]) => (a < b ? -1 : 1)).map(([target, source]) => copyOf(source, target.slice(1))),
-    // For `kubectl exec … agent`, and for tools that search $PATH.
+    // The link serves `kubectl exec … agent`, and tools that search $PATH.
     { type: "symlink", name: "bin", mode: 0o777, target: "usr/bin" },
     { type: "symlink", name: "agent", mode: 0o777, target: "/usr/bin/agent" },
   ]);

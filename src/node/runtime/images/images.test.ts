@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
 
   test.each(["gnu", "pax"])("files with holes and times before 1970 in %s archives", async (format) => {
     const original = join(scratch(), "holes");
-    // So many regions that their map needs several blocks.
+    // The file has enough regions that their map needs several blocks.
     const script = `for n in $(seq 70); do echo $n >> holes; truncate -s $((n * 16384)) holes; done
       cp holes ${original}; echo last > old; touch -d 1960-01-01 old`;
     const tar = tarOf(script, format, "--sparse holes old");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { getExtendedAttribute } from "#lib/linux/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 
-/** As many as the kernel follows in one path. */
+/** The kernel follows equally many links in one path. */
 const linksMax = 40;
 
 export interface LayeredFile {

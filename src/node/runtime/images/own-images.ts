@@ -5,7 +5,7 @@
 import type { RunConfig } from "./changes.ts";
 
 export interface OwnImages {
-  /** Of this machine, by Go's names: `amd64`, `arm64`. */
+  /** The architecture of this machine has Go's name: `amd64`, `arm64`. */
   readonly architecture: string;
   /** Archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that it held. */
   load(path: string, options?: LoadOptions): Promise<readonly string[]>;
@@ -30,13 +30,13 @@ export interface OwnImages {
 }
 
 export interface OwnImage {
-  /** In full form, such as `docker.io/library/web:1`. */
+  /** The reference is in full form, such as `docker.io/library/web:1`. */
   readonly reference: string;
   /** Digest of the configuration. */
   readonly id: string;
   /** Of the manifest, which has the digests of all other blobs. */
   readonly digest: string;
-  /** Of the layers as they are transferred. */
+  /** The size of the layers as they are transferred. */
   readonly sizeBytes: number;
 }
 
@@ -55,12 +55,12 @@ export interface ImportOptions {
   readonly reference: string;
   /** How to run the image. */
   readonly config?: RunConfig;
-  /** For the history of the image. */
+  /** The message goes into the history of the image. */
   readonly message?: string;
 }
 
 export interface BlobSource {
-  /** For error messages. */
+  /** Error messages use this name. */
   readonly name: string;
   /** The promise and the stream fail with a RuntimeError. The stream has at most `bytesMax`. */
   open(digest: string, bytesMax: number): Promise<ReadableStream<Uint8Array>>;

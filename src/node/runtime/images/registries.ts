@@ -3,7 +3,7 @@ import { isLoopback, type Reference } from "./reference.ts";
 
 /** What k3s' `registries.yaml` says, with the content of the files that it names. */
 export interface Registries {
-  /** By the registry's name in references, such as `docker.io`. `*` stands for all others. */
+  /** The key is the registry's name in references, such as `docker.io`. `*` stands for all others. */
   readonly mirrors: Readonly<Record<string, Mirror>>;
   /** By host, with its port if the URL has one. `*` stands for all others. */
   readonly hosts: Readonly<Record<string, HostSettings>>;
@@ -38,10 +38,10 @@ export interface HostTls {
 export const noRegistries: Registries = { mirrors: {}, hosts: {}, usesOnlyMirrors: false };
 
 export interface Endpoint {
-  /** Of the API, such as `https://registry-1.docker.io/v2`. */
+  /** The URL of the API, such as `https://registry-1.docker.io/v2`. */
   readonly url: string;
   readonly repository: string;
-  /** For a mirror: the registry that it stands for. Proxies of several registries expect it as `?ns=`. */
+  /** A mirror names the registry that it stands for. Proxies of several registries expect it as `?ns=`. */
   readonly mirrorOf?: string;
   readonly credentials: Credentials | undefined;
 }

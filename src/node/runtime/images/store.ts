@@ -41,7 +41,6 @@ export interface ImageRecord {
   readonly process: ImageProcessConfig;
   /** Absent in older records. */
   readonly tcpPorts?: readonly number[];
-  /** Absent: none. */
   readonly directories?: readonly DirectoryAttributes[];
   /** Digests of the image's original files. None for an image from a registry. */
   readonly blobs?: readonly string[];

@@ -12,7 +12,7 @@ interface Exit {
 export const killed: Exit = { code: 137, signal: 9 };
 
 export class SimulatedContainer {
-  /** With the resources of the last update. */
+  /** The configuration has the resources of the last update. */
   config: ContainerConfig;
   readonly script: ContainerScript;
   readonly records: LogRecord[] = [];
@@ -22,7 +22,7 @@ export class SimulatedContainer {
   /** Called after each log record and at the exit. */
   readonly #watchers = new Set<() => void>();
   #cancelExit: Cancel = () => undefined;
-  /** When the pending stop ends the process; a later stop may bring it forward. */
+  /** The time at which the pending stop ends the process. A later stop may bring it forward. */
   #endAtMs = Number.POSITIVE_INFINITY;
   #cancelEnd: Cancel = () => undefined;
 

@@ -29,11 +29,11 @@ export interface ContainerScript {
   /** Time from SIGTERM to the exit; Infinity ignores SIGTERM until SIGKILL. Default 0. */
   readonly stopDelayMs?: number;
   readonly stopExitCode?: number;
-  /** While it runs. Default: nothing. */
+  /** The container uses this much while it runs. By default it uses nothing. */
   readonly usage?: { readonly cpus: number; readonly memoryBytes: number };
   /** Answers exec. Default: exit code 0, no output. */
   readonly exec?: (command: readonly string[], stdin: string) => ExecAnswer;
-  /** By port: answers `dial`. Other ports refuse the connection. */
+  /** The function of a port answers `dial`. Other ports refuse the connection. */
   readonly listen?: Readonly<Record<number, (request: Uint8Array) => Uint8Array>>;
 }
 

@@ -74,7 +74,7 @@ export interface SandboxUsage {
   readonly cpuNs: number | undefined;
   /** Undefined with the node's network. */
   readonly network: NetworkUsage | undefined;
-  /** Only running containers. */
+  /** The map has only running containers. */
   readonly containers: ReadonlyMap<string, ContainerUsage>;
 }
 

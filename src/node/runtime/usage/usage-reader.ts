@@ -16,7 +16,7 @@ export interface MeasuredSandbox {
   readonly containers: ReadonlyMap<string, string>;
 }
 
-/** After so many sandboxes, the thread is free for others. */
+/** The reader yields to the event loop after this many sandboxes. */
 const sandboxesAtOnce = 20;
 
 export class UsageReader {

@@ -33,7 +33,9 @@ export interface EtcdStorageOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   /** `http://host:port` or `https://host:port`, one for each member. */
   readonly endpoints: readonly string[];
-  /** For `https`. Absent: the authorities that the machine trusts, and no client certificate. */
+  /**
+   * These settings apply to `https`. The default is the authorities that the machine trusts, and no client certificate.
+   */
   readonly tls?: ClientTls | undefined;
 }
 

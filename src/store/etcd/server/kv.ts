@@ -41,7 +41,7 @@ export function kvMethods(
   header: HeaderMaker,
   readOnly: ReadOnlyKeys,
 ): [string, Method][] {
-  /** Without `async`, for speed: every write takes this path. */
+  /** The function is not `async`, for speed: every write takes this path. */
   const txn = <Answer>(request: TxnRequest, answer: (response: TxnResponse) => Answer): Promise<Answer> => {
     readOnly.check(request.success);
     readOnly.check(request.failure);

@@ -30,7 +30,7 @@ export const etcdVersion = "3.5.30";
 const noSpaceAlarm = 1;
 /** Bytes of a snapshot on their way to the client. */
 const snapshotQueueBytes = 1024 * 1024;
-/** After so many keys, hashing lets other tasks run. */
+/** After this many keys, hashing lets other tasks run. */
 const hashedPerTurn = 5_000;
 
 export function maintenanceMethods(

@@ -13,9 +13,9 @@ export interface EtcdApiOptions {
 
 export interface EtcdStatus {
   readonly clusterId: bigint;
-  /** Of the member that answers. */
+  /** The id of the member that answers. */
   readonly memberId: bigint;
-  /** 0: unknown. */
+  /** 0 means that the leader is unknown. */
   readonly leader: bigint;
   readonly raftTerm: number;
   readonly raftIndex: number;

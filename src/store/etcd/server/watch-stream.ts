@@ -41,7 +41,7 @@ export interface WatchStreamOptions {
 
 /** Watch id of responses that belong to no watch. */
 const noWatch = -1;
-/** When more bytes wait for the client, its feeds pause. */
+/** When more bytes than this wait for the client, its feeds pause. */
 export const queuedBytesHigh = 2 * 1024 * 1024;
 /** Limit for the watches of one stream. */
 export const watchesMax = 100_000;
@@ -50,7 +50,7 @@ interface Feed {
   /** The request of its watches without the start, as text. */
   readonly selection: string;
   readonly request: WatchCreateRequest;
-  /** By watch id: the part of a response that only this watch gets. */
+  /** `watches` maps a watch id to the part of a response that only this watch gets. */
   readonly watches: Map<number, Uint8Array>;
   /** The first revision that was not delivered yet. */
   next: number;

@@ -9,7 +9,7 @@ import { assert } from "#lib/base/index.ts";
 
 export interface BoltBucket {
   readonly name: string;
-  /** In ascending order of keys. Called twice; must yield the same both times. */
+  /** Yields the items in ascending order of keys. The function is called twice, and must yield the same both times. */
   readonly items: () => Iterable<BoltItem>;
 }
 
@@ -46,7 +46,7 @@ interface Tree {
   readonly name: string;
   readonly items: BoltBucket["items"];
   readonly leaves: readonly Leaf[];
-  /** From the level above the leaves to the root. */
+  /** The levels are ordered from the level above the leaves to the root. */
   readonly branches: readonly (readonly Branch[])[];
   readonly root: number;
 }

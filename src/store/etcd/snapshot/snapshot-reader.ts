@@ -9,7 +9,7 @@ import { createSha256 } from "./sha256.ts";
 export interface SnapshotFile {
   /** The newest one in it. */
   readonly revision: number;
-  /** In no order; deleted keys are left out. */
+  /** The pairs have no order. Deleted keys are left out. */
   readonly kvs: readonly KeyValue[];
   readonly leases: readonly { readonly id: number; readonly ttlSeconds: number }[];
   /** The items of the additional bucket. */

@@ -20,7 +20,7 @@ import { compress, decompress } from "./compress.ts";
 export interface Change {
   readonly key: string;
   readonly revision: number;
-  /** Undefined: deleted. */
+  /** The value is undefined if the key was deleted. */
   readonly value: Uint8Array | undefined;
 }
 
@@ -138,7 +138,7 @@ export class Archive {
     this.#db.close();
   }
 
-  /** In order of revisions. Changes that the file has already are ignored. */
+  /** The changes must be in the order of revisions. Changes that the file has already are ignored. */
   append(changes: readonly Change[], moments: readonly Moment[]): void {
     this.#db.transaction(() => {
       for (const change of changes) this.#add(change);

@@ -19,7 +19,7 @@ test("a request for a vote during the first write of a run is answered after tha
     handler.onMessage(2, encodePeerMessage({ type: "raft", message: vote }));
   };
   const peers: PeerTransport = {
-    // As soon as the handler is in use.
+    // The question comes as soon as the handler is in use.
     start: (handler) => queueMicrotask(() => ask(handler)),
     setPeers: () => {},
     send: (_to, bytes) => answered.resolve(decodePeerMessage(bytes)),

@@ -53,7 +53,7 @@ export interface ConsensusOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly memberId: MemberId;
   readonly wal: Wal;
-  /** For a full disk. */
+  /** The reserve is space for when the disk is full. */
   readonly reserve?: SpaceReserve | undefined;
   readonly durable: DurableState;
   readonly events: ConsensusEvents;
@@ -76,9 +76,9 @@ export class Consensus {
   readonly #log: LogWriter;
   readonly #proposals: Proposals;
   readonly #reads: LinearizableReads;
-  /** As last reported. */
+  /** The leadership that was reported last. */
   #leadership: { readonly term: number; readonly leader: MemberId; readonly isLeader: boolean };
-  /** As last reported. */
+  /** The configuration that was reported last. */
   #configuration: Configuration;
   #newestSnapshot: number;
   /** Index of the snapshot before the newest. Raft keeps the entries after it for members that are a little behind. */

@@ -39,7 +39,7 @@ export interface LocalConsensusOptions {
   readonly segmentSizeBytes: number | undefined;
   /** Disk space for the time when the disk is full. Default: none. */
   readonly reserveBytes?: number | undefined;
-  /** Absent: the member stays alone. */
+  /** If `peers` is absent, the member stays alone. */
   readonly peers: PeerTransport | undefined;
   readonly onCrashPoint: (point: CrashPoint) => void;
   /** See timing.ts. */
@@ -51,7 +51,7 @@ export class LocalConsensus implements ConsensusHost {
   readonly #walOptions: WalOptions;
   readonly #bootRecord: BootRecord;
   #wal: Wal | undefined;
-  /** Until the start. */
+  /** The contents are kept until the start. */
   #contents: WalContents | undefined;
   /** The disk may have lost confirmed writes. */
   #mayLack = false;

@@ -67,7 +67,7 @@ export class Sessions {
     return this.export().find((session) => session.member === member);
   }
 
-  /** In a canonical order: the result is part of snapshots. */
+  /** The order is canonical, because the result is part of snapshots. */
   export(): readonly SavedSession[] {
     return [...this.#sessions]
       .map(([member, { run, upTo, above }]) => ({ member, run, upTo, above: [...above].sort((l, r) => l - r) }))

@@ -13,7 +13,7 @@ import { crc32c } from "./crc32c.ts";
 type Checksum = (bytes: Uint8Array, seed: number) => number;
 
 const magic = 0x324e424b;
-/** By magic number. Early versions wrote CRC-32C; such frames are still read. */
+/** The key is the magic number. Early versions wrote CRC-32C; such frames are still read. */
 const checksums: ReadonlyMap<number, Checksum> = new Map([
   [magic, crc32],
   [0x314e424b, crc32c],

@@ -9,8 +9,8 @@ export interface Identity {
   readonly clusterId: string;
   readonly memberId: number;
   /**
-   * Absent: the member founded its cluster alone, and is the only voter until the log has another configuration.
-   * Present: the member has no configuration until its log or a snapshot contains one.
+   * If `joined` is absent, the member founded its cluster alone, and is the only voter until the log has another
+   * configuration. Otherwise the member has no configuration until its log or a snapshot contains one.
    */
   readonly joined?: true;
 }
@@ -39,7 +39,7 @@ export function isSameIdentity(left: Identity, right: Identity): boolean {
   return left.clusterId === right.clusterId && left.memberId === right.memberId;
 }
 
-/** In force before the first entry with a configuration. */
+/** Returns the configuration that is in force before the first entry with a configuration. */
 export function initialConfiguration({ joined, memberId }: Identity): Configuration {
   return { voters: [joined === undefined ? [memberId] : []], learners: [] };
 }

@@ -290,7 +290,7 @@ class PeerOutput {
   }
 }
 
-/** For both ends. `data` is the PeerLink. */
+/** Both ends use this handler. `data` is the PeerLink. */
 export const peerSocketHandler: SocketHandler<PeerLink> = {
   open: (socket) => socket.data.opened(socket),
   handshake: (socket, _isOk, authorizationError) => socket.data.secured(socket, authorizationError),

@@ -157,7 +157,7 @@ export async function discardSnapshot(from: SnapshotDirectory, index: number): P
 }
 
 /**
- * After a start: deletes unfinished files. If the log continues a received snapshot, that becomes the snapshot; other
+ * Deletes unfinished files after a start. If the log continues a received snapshot, that becomes the snapshot; other
  * received ones are deleted, because they were never acknowledged.
  */
 export async function tidySnapshots(from: SnapshotDirectory, startIndex: number): Promise<void> {

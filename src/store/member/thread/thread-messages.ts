@@ -23,7 +23,7 @@ export type ThreadCall =
   | { readonly type: "close" }
   | { readonly type: "abandon" }
   | { readonly type: "lag" }
-  // And to the member:
+  // These calls go to the member.
   | { readonly type: "install"; readonly meta: SnapshotMeta }
   | { readonly type: "takeSnapshot"; readonly from: MemberId; readonly stream: number }
   | { readonly type: "openSnapshot"; readonly message: SnapshotMessage };
@@ -32,7 +32,7 @@ export type ThreadMessage =
   | { readonly type: "call"; readonly id: number; readonly call: ThreadCall }
   | { readonly type: "answer"; readonly id: number; readonly value?: unknown; readonly error?: PortError }
   | StreamMessage
-  // To the consensus:
+  // These messages go to the consensus.
   /** `freeSlot` must be called after reading. */
   | { readonly type: "proposals"; readonly bytes: Uint8Array }
   | { readonly type: "read"; readonly read: number }
@@ -40,7 +40,7 @@ export type ThreadMessage =
   | { readonly type: "snapshotTaken"; readonly meta: SnapshotMeta }
   | { readonly type: "send"; readonly to: MemberId; readonly message: MemberMessage }
   | { readonly type: "reload"; readonly tls: PeerTls }
-  // To the member:
+  // These messages go to the member.
   | { readonly type: "events"; readonly status: ThreadStatus; readonly events: readonly ThreadEvent[] }
   | { readonly type: "fatal"; readonly error: PortError };
 

@@ -33,7 +33,7 @@ export class ThreadServer {
   #isFlushScheduled = false;
   #toldConfiguration: Configuration | undefined;
   #snapshotsTaken = 0;
-  /** As last sent, as JSON. */
+  /** The JSON of the followers that was sent last. */
   #toldFollowers = "[]";
   #cancelFollowers: Cancel | undefined;
   /** The member's ids of reads, by the consensus' id of the read that confirms them. */

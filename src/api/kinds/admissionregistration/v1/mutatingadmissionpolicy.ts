@@ -36,7 +36,7 @@ export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>
   ],
 });
 
-/** By patchType: the field that holds the patch. */
+/** Each patchType has a field that holds the patch. */
 const patchFields = { ApplyConfiguration: "applyConfiguration", JSONPatch: "jsonPatch" } as const;
 
 function validateMutation(mutation: Partial<Mutation>, path: string): FieldError[] {

@@ -23,7 +23,7 @@ export function defaultRules(rules: readonly RuleWithOperations[] | undefined): 
   for (const rule of rules ?? []) rule.scope ??= "*";
 }
 
-/** For policies and their bindings. */
+/** Policies and their bindings share these defaults. */
 export function defaultMatchResources(resources: MatchResources | undefined): void {
   if (!resources) return;
   resources.matchPolicy ??= "Equivalent";

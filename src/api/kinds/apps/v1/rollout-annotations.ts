@@ -8,12 +8,12 @@ export interface RolloutGuard {
   readonly canaryPercents: readonly number[];
   /** How long each step and the complete roll-out are watched. */
   readonly observeMs: number;
-  /** By how many percentage points the errors of the new version may exceed those of the old one. */
+  /** The errors of the new version may exceed those of the old one by this many percentage points. */
   readonly errorPercentMax: number;
 }
 
 interface Setting<T> {
-  /** Undefined: the text is not valid. */
+  /** Returns undefined if the text is not valid. */
   readonly parse: (text: string) => T | undefined;
   readonly expected: string;
 }
@@ -59,7 +59,7 @@ export function rolloutSetting<Name extends SettingName>({ metadata }: Annotated
   return (text === undefined ? undefined : settings[name].parse(text)) as ReturnType<(typeof settings)[Name]["parse"]>;
 }
 
-/** Undefined: roll-outs are those of Kubernetes. A canary includes the automatic rollback. */
+/** Returns undefined if roll-outs are those of Kubernetes. A canary includes the automatic rollback. */
 export function rolloutGuardOf(deployment: Annotated): RolloutGuard | undefined {
   const canaryPercents = rolloutSetting(deployment, "canary");
   if (canaryPercents === undefined && rolloutSetting(deployment, "auto-rollback") !== true) return undefined;

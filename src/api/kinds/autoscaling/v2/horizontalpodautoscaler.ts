@@ -47,7 +47,7 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
 
 const defaultCpuUtilization = 80;
 
-/** Also for v1, after the conversion to v2. */
+/** Objects of v1 get these defaults too, after the conversion to v2. */
 export function defaultSpec(spec: HorizontalPodAutoscalerSpec): void {
   spec.minReplicas ??= 1;
   if (!spec.metrics?.length) spec.metrics = [cpuMetric(defaultCpuUtilization)];

@@ -92,7 +92,7 @@ function validatePolicy(
   return errors;
 }
 
-/** By type of metric: the field with its data. In upstream's order. */
+/** Each type of metric has a field with its data. The order is upstream's. */
 const sources = {
   Object: "object",
   External: "external",

@@ -10,7 +10,7 @@ type CalendarSchedule = Extract<Schedule, { type: "calendar" }>;
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
-/** A schedule that is not due for so many years, e.g. on February 30, is never due. */
+/** A schedule that is not due within this many years, e.g. on February 30, is never due. */
 const searchYears = 5;
 
 /** The first time after `afterMs` (ms since the epoch). Undefined if there is none. */

@@ -2,7 +2,7 @@
 export interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
-  /** With tag and length. */
+  /** The bytes include the tag and the length. */
   readonly bytes: Uint8Array;
 }
 

@@ -13,7 +13,7 @@ export function lifetimeRangeOf(signerName: string): { readonly min: number; rea
   return { min: hourSeconds, max: (isOwn ? 1 : 91) * 24 * hourSeconds };
 }
 
-/** As annotations, but each key needs a domain. */
+/** The rules are those of annotations, but each key needs a domain. */
 export function validateSignerAnnotations(annotations: Record<string, string> | undefined, path: string): FieldError[] {
   const errors = validateAnnotations(annotations, path);
   if (errors.length > 0) return errors;

@@ -56,7 +56,7 @@ function timeMsOf({ tag, content }: Element): number | undefined {
   return parseTime(`${century}${text}`.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, "$1-$2-$3T$4:$5:$6Z"));
 }
 
-/** As in `keyType` of a pod's certificate. */
+/** These are the values of `keyType` of a pod's certificate. */
 export const keyTypes = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"] as const;
 
 const rsaId = "2a864886f70d010101";

@@ -35,7 +35,7 @@ export function validateClaimSpec(spec: PersistentVolumeClaimSpec, path: string)
   ];
 }
 
-/** Also for PersistentVolumes. */
+/** Claims and PersistentVolumes share this check. */
 export function validateAccessModes(modes: readonly string[] | undefined, path: string, missing = ""): FieldError[] {
   if (!modes?.length) return [required(path, missing)];
   const errors = modes

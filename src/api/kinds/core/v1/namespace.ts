@@ -19,7 +19,7 @@ export const namespaces = defineResource<Namespace>({
   shortNames: ["ns"],
   namespaced: false,
   roles: { read: "view" },
-  // As upstream: without deletecollection, which could delete everything.
+  // Upstream has no deletecollection for namespaces either: it could delete everything.
   verbs: ["create", "delete", "get", "list", "patch", "update", "watch"],
   subresources: [
     {

@@ -87,7 +87,7 @@ export const persistentVolumes = defineResource<PersistentVolume>({
   ],
 });
 
-/** In upstream's order: only the first source is validated, others are errors. */
+/** The order is upstream's. Only the first source is validated, and others are errors. */
 const sourceTypes = [
   "hostPath",
   "gcePersistentDisk",
@@ -115,7 +115,7 @@ const sourceTypes = [
 
 const reclaimPolicies = ["Delete", "Recycle", "Retain"];
 
-/** Also for inline volumes of VolumeAttachments. */
+/** Inline volumes of VolumeAttachments get these defaults, too. */
 export function defaultVolumeSpec(spec: PersistentVolumeSpec): void {
   spec.volumeMode ||= "Filesystem";
   normalizeResourceList(spec.capacity);

@@ -59,7 +59,7 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
   warnings: (next) => fractionWarnings(next.spec, "spec"),
 });
 
-/** Also for the claim templates of StatefulSets. */
+/** The claim templates of StatefulSets get these defaults, too. */
 export function defaultClaim(claim: PersistentVolumeClaim): void {
   defaultClaimSpec((claim.spec ??= {}));
   claim.status ??= {};

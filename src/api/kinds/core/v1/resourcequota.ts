@@ -54,7 +54,7 @@ const standard: ReadonlySet<string> = new Set([...compute, ...countedObjects, ..
 
 const isStandard = (name: string): boolean => standard.has(name) || /^(requests\.)?hugepages-/.test(name);
 
-/** By scope: the standard resources that it can be combined with. */
+/** Each scope can be combined with these standard resources. */
 const scopes: Readonly<Record<string, readonly string[]>> = {
   BestEffort: ["pods"],
   NotBestEffort: ["pods", ...compute],

@@ -108,7 +108,7 @@ function validateAddress(address: string, type: string, path: string): FieldErro
   return type === "FQDN" ? validateDomainName(address, path) : [];
 }
 
-/** At least two segments. A trailing dot is allowed. */
+/** The name needs at least two segments. A trailing dot is allowed. */
 function validateDomainName(address: string, path: string): FieldError[] {
   if (address === "") return [required(path)];
   const name = address.replace(/\.$/, "");

@@ -98,7 +98,7 @@ function validateRules(rules: Partial<PolicyRulesWithSubjects>, path: string): F
   ];
 }
 
-/** By kind of subject: the field with the subject. */
+/** Each kind of subject has a field that holds the subject. */
 const subjectFields = { ServiceAccount: "serviceAccount", User: "user", Group: "group" } as const;
 
 function validateSubject(subject: Subject, path: string): FieldError[] {

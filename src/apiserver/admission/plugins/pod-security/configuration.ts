@@ -9,7 +9,7 @@ export interface PodSecurityConfiguration {
 }
 
 export interface Exemptions {
-  /** Of users who create pods themselves. Pods of a Deployment are created by a controller. */
+  /** These names apply to users who create pods themselves. Pods of a Deployment are created by a controller. */
   readonly usernames: readonly string[];
   readonly runtimeClasses: readonly string[];
   readonly namespaces: readonly string[];

@@ -129,7 +129,7 @@ function checkNamespace(
   for (const [text, names] of byText) tell(`${podsText(names)}: ${text}`);
 }
 
-/** Without details, so that one warning covers many pods. */
+/** Removes the details, so that one warning covers many pods. */
 const reasonsOnly = (text: string | undefined): string | undefined => text?.replace(/ \([^()]*\)/g, "");
 
 function podsText([first = "", ...others]: readonly string[]): string {

@@ -27,7 +27,7 @@ export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | 
 }
 
 export class DeviceFit extends SlotTable {
-  /** By slot; `namesClaim` where the plugin must be asked. */
+  /** The index is the slot. The status is `namesClaim` where the plugin must be asked. */
   statuses = new Int32Array(0);
   /** Raw scores by slot; they differ where requests have alternatives. */
   rawScores = new Int32Array(0);

@@ -100,7 +100,7 @@ export class DomainRules {
     this.#existingAntiAffinity = affinity(affinityReasons.existingAntiAffinity, true);
   }
 
-  /** In the order in which the plugins are asked. */
+  /** Returns the checks in the order in which the plugins are asked. */
   checksOf(template: PodTemplate): readonly DomainCheck[] {
     const { filters } = this.#snapshot.profile;
     const checks: DomainCheck[] = [];

@@ -13,7 +13,7 @@ import type { Slots } from "../index/slots.ts";
 import { noNode, passes, type FilterStatuses } from "./filter-statuses.ts";
 
 export class NodeFit extends SlotTable {
-  /** By slot. */
+  /** The index is the slot. */
   statuses = new Int32Array(0);
   /**
    * Raw scores by slot: PreferNoSchedule taints that the pod does not tolerate, and weights of its preferred node

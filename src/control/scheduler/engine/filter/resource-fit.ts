@@ -14,9 +14,9 @@ import type { Slots } from "../index/slots.ts";
 import { passes, type FilterStatuses } from "./filter-statuses.ts";
 
 export class ResourceFit extends SlotTable {
-  /** By slot. */
+  /** The index is the slot. */
   statuses = new Int32Array(0);
-  /** By slot: the weighted sum of the scores of NodeResourcesFit and NodeResourcesBalancedAllocation. */
+  /** Each slot has the weighted sum of the scores of NodeResourcesFit and NodeResourcesBalancedAllocation. */
   scores = new Int32Array(0);
   readonly #template: PodTemplate;
   readonly #cluster: ClusterState;

@@ -26,7 +26,7 @@ const none: readonly ExistingTerm[] = [];
 /** The counts that include pods of one template. */
 interface CountsOfTemplate {
   readonly labels: readonly string[];
-  /** For each label: how many counts of `#countsByLabel` have been examined. */
+  /** `examined` says for each label how many counts of `#countsByLabel` have been examined. */
   readonly examined: number[];
   /** The value of `#countsCreated` up to which `list` is complete. */
   completeTo: number;
@@ -134,7 +134,7 @@ export class ClusterIndex implements ClusterObserver {
     });
   }
 
-  /** To be called after labels of namespaces have changed: memberships may depend on them. */
+  /** The caller must call this method after labels of namespaces have changed: memberships may depend on them. */
   forgetMatches(): void {
     this.#namespaceChanges += 1;
     this.#existingTerms.forgetMatches();

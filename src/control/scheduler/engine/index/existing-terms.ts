@@ -38,7 +38,7 @@ export class ExistingTerms {
     return matching;
   }
 
-  /** To be called after labels of namespaces have changed. */
+  /** The caller must call this method after labels of namespaces have changed. */
   forgetMatches(): void {
     this.#version += 1;
   }

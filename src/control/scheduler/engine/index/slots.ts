@@ -43,7 +43,10 @@ export class Slots {
     return slot;
   }
 
-  /** To be called after each change: a node that no longer exists and has no pods gives its slot back. */
+  /**
+   * The caller must call this method after each change: a node that no longer exists and has no pods gives its slot
+   * back.
+   */
   release(info: NodeInfo): void {
     const { slot } = info;
     if (!info.isEmpty || slot === undefined) return;

@@ -21,7 +21,10 @@ import { noLowerPriority, preemptible, VictimTable } from "./victim-table.ts";
 import { tableCache } from "../table-cache.ts";
 
 export interface PreemptorOptions {
-  /** By slot: why each node refused the pod; `noNode` where the filters were not asked. */
+  /**
+   * `statuses` says for each slot why its node refused the pod. The status is `noNode` where the filters were not
+   * asked.
+   */
   readonly statuses: Int32Array;
   /** The node that the pod is nominated for. */
   readonly nominated: NodeInfo | undefined;
@@ -83,15 +86,16 @@ export class Preemptor {
     return table.best(isCandidate, seed) ?? this.#explain(isCandidate, (slot) => table.results[slot]!);
   }
 
-  /** To be called after disruption budgets have changed. */
+  /** The caller must call this method after disruption budgets have changed. */
   forgetBudgets(): void {
     this.#tables.clear();
     this.#caches.clear();
   }
 
   /**
-   * For pods with rules about more than resources. On most nodes no pod matters to these rules: there the table's
-   * result holds, unless a rule refuses the node in any case. The other nodes are examined one by one.
+   * Examines the nodes for a pod with rules about more than resources. On most nodes no pod matters to these rules:
+   * there the table's result holds, unless a rule refuses the node in any case. The other nodes are examined one by
+   * one.
    */
   #examineNodes(
     filters: PreparedFilters,

@@ -24,7 +24,8 @@ export const noLowerPriority = 0;
 
 export class VictimTable extends SlotTable {
   /**
-   * By slot: `preemptible`, `noLowerPriority`, or the status that would remain without all pods of a lower priority.
+   * Each slot has `preemptible`, `noLowerPriority`, or the status that would remain without all pods of a lower
+   * priority.
    */
   results = new Int32Array(0);
   readonly #pod: PodInfo;

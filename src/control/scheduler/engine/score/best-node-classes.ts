@@ -51,15 +51,15 @@ const keyInputs = ({ nodeFit, resourceFit, checks, spread, affinity }: ScoringIn
 interface NodeClass {
   readonly id: number;
   /**
-   * For each constraint, check and affinity term: 0 without the label, else 1 + the domain, or 1 + the pods on the node
-   * if each node is a domain.
+   * Each constraint, check and affinity term has a digit. It is 0 without the label, else 1 + the domain, or 1 + the
+   * pods on the node if each node is a domain.
    */
   readonly digits: readonly number[];
   /** Whether the nodes have the topology labels that scores of spread need. */
   readonly isScored: boolean;
   /** Number of nodes that fit as far as `nodeFit` and `resourceFit` know. */
   nodes: number;
-  /** Of affinity and spread, weighted; `refused` if a check does not pass. */
+  /** The weighted score of affinity and spread. It is `refused` if a check does not pass. */
   score: number;
 }
 

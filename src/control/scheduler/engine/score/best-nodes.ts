@@ -10,7 +10,7 @@ import type { Slots } from "../index/slots.ts";
 export class BestNodes extends BlockTable {
   readonly #nodeFit: NodeFit;
   readonly #resourceFit: ResourceFit;
-  /** By block: the highest score, and how many nodes have it. */
+  /** These arrays hold for each block the highest score, and how many nodes have it. */
   #highest = new Int32Array(0);
   #equals = new Int32Array(0);
 

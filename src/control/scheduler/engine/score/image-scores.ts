@@ -4,7 +4,7 @@ import type { ClusterState } from "../../state/cluster-state.ts";
 import type { Slots } from "../index/slots.ts";
 
 export class ImageScores {
-  /** By slot. */
+  /** The index is the slot. */
   scores = new Int32Array(0);
   /** Whether any score is above 0. */
   hasScores = false;

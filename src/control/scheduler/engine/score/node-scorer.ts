@@ -47,7 +47,7 @@ export class NodeScorer {
   readonly #otherPlugins: readonly Plugin[];
   /** The same for pods that have claims. */
   readonly #pluginsWithVolumes: readonly Plugin[];
-  /** By position among the feasible nodes. */
+  /** The index is the position among the feasible nodes. */
   #totals = new Float64Array(0);
   #raw = new Float64Array(0);
   /** Positions in order of name of the nodes that share the highest score. */

@@ -25,7 +25,7 @@ export function snapshot(from: string, to: string): void {
 /** False if the files must be removed one by one: a container has made a subvolume inside. */
 export function destroySubvolume(path: string): boolean {
   if (controlDirectory(dirname(path), requests.destroy, volumeArguments(path, 0), ["ENOTEMPTY", "EPERM"])) return true;
-  // To delete a file takes space, too.
+  // Deleting a file takes space, too.
   limitSubvolume(path, -1);
   return false;
 }

@@ -32,7 +32,7 @@ export function copyTree(from: string, to: string): void {
 }
 
 interface Progress {
-  /** By inode: the first copy of a file that has several names. */
+  /** `links` maps an inode to the first copy of a file that has several names. */
   readonly links: Map<bigint, Buffer>;
   readonly isRoot: boolean;
 }

@@ -1,4 +1,4 @@
-/** For `agent reset`: detaches and removes what CSI drivers have mounted for the pods of this node. */
+/** Detaches and removes what CSI drivers have mounted for the pods of this node, for `agent reset`. */
 import { dirname } from "node:path/posix";
 import type { Logger } from "#lib/base/index.ts";
 import { VolumeRecords } from "../../storage/csi/volume-records.ts";

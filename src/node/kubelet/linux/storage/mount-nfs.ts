@@ -32,7 +32,7 @@ export async function mountNfs({ server, path, options }: NfsShare, target: stri
       if (!versionErrors.includes(error.code)) break;
     }
   }
-  // That a server lacks a version says less than its answer with a version that it has.
+  // An error about a version that the server lacks says less than its answer with a version that it has.
   const code = failures.find((each) => each !== "EPROTONOSUPPORT" && each !== "EINVAL") ?? failures[0]!;
   throw new Error(`mount of ${source} failed with ${code}${code in advice ? `: ${advice[code]}` : ""}`);
 }

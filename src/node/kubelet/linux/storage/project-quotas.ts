@@ -25,7 +25,7 @@ export function assignProject(path: string): void {
   controlDirectory(path, attributes.set, new Uint8Array(fields.buffer));
 }
 
-/** 0: no limit. Returns why the limit is not enforced, if it is not. */
+/** A size of 0 means no limit. Returns why the limit is not enforced, if it is not. */
 export function limitProject(path: string, sizeBytes: number): string | undefined {
   if (!isEnforced(path)) {
     return "the data directory is neither on btrfs nor on ext4 or xfs with the mount option prjquota";

@@ -20,7 +20,10 @@ export async function readSecret(
   return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, decode(value)]));
 }
 
-/** For `tokenRequests` of the CSIDriver (KEP-1855): one entry with the tokens by audience, or none. */
+/**
+ * Requests the tokens for `tokenRequests` of the CSIDriver (KEP-1855). The result is one entry with the tokens by
+ * audience, or none.
+ */
 export async function requestTokens(
   client: Client,
   pod: Pod,

@@ -35,7 +35,7 @@ export class CsiDrivers {
   readonly #options: CsiDriversOptions;
   readonly #registered: Plugins<CsiDriver>;
   readonly #writes = new KeyedLock();
-  /** By name of the driver; the empty name for the clean-up after a start. */
+  /** The key is the name of the driver. The clean-up after a start has the empty name. */
   readonly #timers = new Map<string, Cancel>();
   #isStopped = false;
 
@@ -56,7 +56,7 @@ export class CsiDrivers {
   }
 
   start(): void {
-    // For drivers that went away while the kubelet was down.
+    // Drivers may have gone away while the kubelet was down.
     this.#after("", pluginAbsenceMs, async () => {
       for (const { name } of (await this.#read())?.spec.drivers ?? []) await this.#withdraw(name);
     });

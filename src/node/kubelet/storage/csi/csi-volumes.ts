@@ -33,7 +33,7 @@ export interface CsiVolumesOptions {
   readonly call: PluginCall;
   /** Where drivers expect the kubelet. */
   readonly root: string;
-  /** As last read or written. */
+  /** Returns the Node as it was last read or written. */
   readonly node: () => Node | undefined;
   /** `inUse` has changed. */
   readonly onInUseChanged: () => void;
@@ -49,7 +49,7 @@ const infeasibleCodes: readonly Code[] = ["InvalidArgument", "OutOfRange", "NotF
 export class CsiVolumes implements VolumePlugin {
   readonly #options: CsiVolumesOptions;
   readonly #records: VolumeRecords;
-  /** By unique name of the volume. */
+  /** The key is the unique name of the volume. */
   readonly #locks = new KeyedLock();
   /** Staging paths that this process has seen succeed. Records do not tell, because the machine may have restarted. */
   readonly #staged = new Set<string>();
@@ -71,7 +71,7 @@ export class CsiVolumes implements VolumePlugin {
     await this.#records.load();
   }
 
-  /** For `volumesInUse` of the Node. */
+  /** Returns the names for `volumesInUse` of the Node. */
   get inUse(): readonly string[] {
     return [...new Set(this.#records.all.filter(({ attachmentID }) => attachmentID).map(uniqueNameOf))].toSorted();
   }

@@ -42,7 +42,7 @@ const VolumeCapability = message({
 export type VolumeCapability = Init<MessageOf<typeof VolumeCapability>>;
 const capability = (number: number) => nested(number, () => VolumeCapability);
 
-/** As upstream. To format or check a large disk takes long. */
+/** Upstream has the same timeout. Formatting or checking a large disk takes long. */
 const volumeTimeoutMs = 120_000;
 const infoTimeoutMs = 30_000;
 

@@ -23,7 +23,7 @@ export interface CsiPlan {
   /** The name of the PersistentVolume, or of the inline volume. */
   readonly name: string;
   readonly needsAttachment: boolean;
-  /** Empty: the volume is not staged. */
+  /** The path is empty if the volume is not staged. */
   readonly stagingPath: string;
   readonly targetPath: string;
   readonly capability: VolumeCapability;

@@ -32,7 +32,7 @@ type RecordName = Pick<VolumeRecord, "podUid" | "specVolID">;
 
 export class VolumeRecords {
   readonly #options: VolumeRecordsOptions;
-  /** By path of the file. */
+  /** The key is the path of the file. */
   readonly #records = new Map<string, VolumeRecord>();
 
   constructor(options: VolumeRecordsOptions) {

@@ -531,7 +531,7 @@ describe("recovery", () => {
     const pid = pausePid(id);
     await own.runtime.close();
     const record = join(directory, "sandboxes", id, "sandbox.json");
-    // As if the agent had died before it could say that the sandbox was ready.
+    // The record looks as if the agent had died before it could say that the sandbox was ready.
     writeFileSync(record, JSON.stringify({ ...JSON.parse(readFileSync(record, "utf8")), ready: false }));
     mkdirSync(join(directory, "containers", "half-made"));
     const next = own.another();

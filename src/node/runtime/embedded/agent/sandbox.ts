@@ -43,7 +43,7 @@ import {
 export interface SandboxHost extends Paths {
   readonly cgroupRoot: string;
   readonly cgroups: CgroupLayout;
-  /** Absent: no shim may be started. */
+  /** If `shim` is absent, no shim may be started. */
   readonly shim?: ShimSupervisor;
   readonly logSizeMax: number;
   readonly logFilesMax: number;

@@ -51,7 +51,10 @@ export class ShimSupervisor {
     if (record?.origin !== originOf(this.#agentCommand)) await retireShim(this.#paths);
   }
 
-  /** To be called every few seconds. Kills a shim that has not answered for several calls, and then returns true. */
+  /**
+   * The caller must call this method every few seconds. Kills a shim that has not answered for several calls, and then
+   * returns true.
+   */
   check(): boolean {
     const record = readJson<ShimRecord>(shimRecordPath(this.#paths));
     if (!isAlive(record)) {

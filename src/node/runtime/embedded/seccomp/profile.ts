@@ -21,7 +21,7 @@ export interface Rule {
 }
 
 export interface Condition {
-  /** Of the argument, from 0 to 5. */
+  /** The index of the argument, from 0 to 5. */
   readonly index: number;
   readonly operator: Operator;
   /** The mask, for `MASKED_EQ`. */
@@ -35,13 +35,13 @@ export type Operator = (typeof operators)[number];
 /** What `includes` and `excludes` ask about. */
 export interface ProfileContext {
   readonly architecture: Architecture;
-  /** Without `CAP_`. */
+  /** The names have no `CAP_`. */
   readonly capabilities: readonly string[];
   /** Such as `6.1.0-28-amd64`. */
   readonly kernel: string;
 }
 
-/** Without SCMP_ACT_NOTIFY, which needs a listener. */
+/** SCMP_ACT_NOTIFY is left out, because it needs a listener. */
 const actions: Readonly<Record<string, number>> = {
   SCMP_ACT_ALLOW: verdicts.allow,
   SCMP_ACT_LOG: verdicts.log,

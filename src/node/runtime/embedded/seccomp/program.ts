@@ -1,13 +1,13 @@
 /** Seccomp filters as programs of classic BPF (seccomp(2), <linux/filter.h>). Pure. */
 import { type Architecture, systemCalls } from "#lib/linux/index.ts";
 
-/** In the order of the columns of `systemCalls`. */
+/** The ABIs are in the order of the columns of `systemCalls`. */
 const abis = ["x64", "x86", "arm64", "arm"] as const;
 export type Abi = (typeof abis)[number];
 
 /** The ABIs of the programs that a machine runs. The first is its own. */
 export const abisOf: Readonly<Record<Architecture, readonly Abi[]>> = { x64: ["x64", "x86"], arm64: ["arm64", "arm"] };
-/** From <linux/audit.h>. */
+/** The numbers come from <linux/audit.h>. */
 const auditNumbers: Readonly<Record<Abi, number>> = {
   x64: 0xc000003e,
   x86: 0x40000003,

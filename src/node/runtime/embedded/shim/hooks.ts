@@ -18,9 +18,12 @@ const timeoutMsMax = 60_000;
 
 /** Two pipes by which the container's process and the shim wait for each other. */
 export interface HookGate {
-  /** For the child: it writes to the first when its mounts are complete, and goes on when the second is readable. */
+  /** The child writes to the first descriptor when its mounts are complete, and goes on when the second is readable. */
   readonly child: readonly [ready: number, go: number];
-  /** To be called once, right after the fork. If a hook fails, it ends the child and rejects with StartFailed. */
+  /**
+   * The caller must call this function once, right after the fork. If a hook fails, it ends the child and rejects with
+   * StartFailed.
+   */
   readonly run: (pid: number) => Promise<void>;
   close(): void;
 }

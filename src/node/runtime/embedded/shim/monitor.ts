@@ -46,7 +46,7 @@ export interface MonitorStart {
 type OwnFiles = Readonly<Record<"record" | "lifeline" | "release", number>>;
 
 export class Monitor {
-  /** Of the container's process. It is not reused before `release`. */
+  /** The pid of the container's process. It is not reused before `release`. */
   readonly pid: number;
   readonly startedAtMs: number;
   /** The caller closes them. */
@@ -108,7 +108,7 @@ export class Monitor {
     closeAll([record, lifeline, release]);
   }
 
-  /** For a monitor whose exit an earlier shim has stored. */
+  /** Discards a monitor whose exit an earlier shim has stored. */
   discard(): void {
     const { stdin, stdout, stderr } = this.streams;
     closeAll([stdin, stdout, stderr]);

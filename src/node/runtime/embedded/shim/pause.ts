@@ -19,7 +19,7 @@ export class Pause {
   readonly fence: number;
   /** The PID namespace, if the containers share one. */
   readonly pidNamespace: number | undefined;
-  /** Absent: the users of the host. */
+  /** If `users` is absent, the sandbox has the users of the host. */
   readonly users: UserNamespace | undefined;
   /** Resolves when the process has ended. */
   readonly ended: Promise<void>;
@@ -99,7 +99,7 @@ export class Pause {
     signalProcess(this.#identity);
   }
 
-  /** To be called after `ended`, when nothing uses the files any more. */
+  /** The caller must call this method after `ended`, when nothing uses the files any more. */
   close(): void {
     closeAll([this.handle, this.lifeline, this.fence, this.pidNamespace, this.users?.namespace]);
   }

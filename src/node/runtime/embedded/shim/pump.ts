@@ -6,7 +6,7 @@ import { closeSync, writeSync } from "node:fs";
  */
 const lingerMs = 1000;
 
-/** A pump lets the others run after so many lines, so that a process that floods its output does not stop them. */
+/** A pump lets the others run after this many lines, so that a process that floods its output does not stop them. */
 const turnLines = 2_000;
 
 /** Resolves when all write ends of the pipe are closed. The descriptor stays open. */
@@ -29,7 +29,7 @@ export class OutputPump {
     this.done = this.#run(take).finally(() => closeSync(fd));
   }
 
-  /** From now on silence ends the stream. Time that `take` needs does not count as silence. */
+  /** After this call, silence ends the stream. Time that `take` needs does not count as silence. */
   processEnded(): void {
     this.#processEnded = true;
     if (this.#reading) this.#arm();

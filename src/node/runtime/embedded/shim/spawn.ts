@@ -31,7 +31,7 @@ export interface Spawned {
 }
 
 export interface StepFailure {
-  /** Undefined: the end was reached without an execve. */
+  /** `step` is undefined if the end was reached without an execve. */
   readonly step: Step | undefined;
   readonly errno: number;
 }
@@ -101,7 +101,7 @@ function compile(): SpawnFunction {
   }
 }
 
-/** Of a function of the C library in this process. */
+/** Returns the address of a function of the C library in this process. */
 function addressOf(name: string): bigint {
   const { symbols } = dlopen("libdl.so.2", { dlsym: { args: ["ptr", "cstring"], returns: "u64" } });
   return BigInt(symbols.dlsym(null, Buffer.from(`${name}\0`)));

@@ -119,7 +119,7 @@ const actions = ["Count", "FailIndex", "FailJob", "Ignore"];
 const operators = ["In", "NotIn"];
 const conditionStatuses = ["False", "True", "Unknown"];
 
-/** As Go prints a list of quoted strings. */
+/** Prints a list of quoted strings as Go does. */
 const quoted = (values: readonly string[]): string => `[${values.map((each) => JSON.stringify(each)).join(" ")}]`;
 
 function validateChoice(value: string | undefined, path: string, supported: readonly string[]): FieldError[] {

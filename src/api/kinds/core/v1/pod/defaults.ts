@@ -118,7 +118,7 @@ function defaultVolume(volume: Volume): void {
   defaultSource(volume);
 }
 
-/** Also for PersistentVolumes. */
+/** PersistentVolumes get these defaults, too. */
 export function defaultSource(source: Sources): void {
   if (source.hostPath) source.hostPath.type ??= "";
   if (source.iscsi) source.iscsi.iscsiInterface ||= "default";

@@ -22,7 +22,10 @@ export function validatePodTemplate(template: PodTemplateSpec, path: string): Fi
   return errors;
 }
 
-/** For workloads that keep replicas running: the selector must match the template, and its pods must not finish. */
+/**
+ * Validates the template of a workload that keeps replicas running. The selector must match the template, and its pods
+ * must not finish.
+ */
 export function validateReplicatedTemplate(
   template: PodTemplateSpec | undefined,
   selector: Selector,

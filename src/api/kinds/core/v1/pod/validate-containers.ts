@@ -125,7 +125,7 @@ function validateEphemeralOnly(container: EphemeralContainer, path: string): Fie
   return errors;
 }
 
-/** For pods only: stored templates may have images with spaces context them. */
+/** Only pods are checked, because stored templates may have images with spaces around them. */
 export function validateImageSpace(container: Container | EphemeralContainer, path: string): FieldError[] {
   const image = container.image ?? "";
   if (image.trim() === image) return [];

@@ -249,7 +249,7 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
   return errors;
 }
 
-/** At most one address of each IP family. */
+/** Allows at most one address of each IP family. */
 function validateAddresses(addresses: readonly { ip?: string }[] | undefined, path: string): FieldError[] {
   const errors: FieldError[] = [];
   const seen = new Set<string>();

@@ -20,7 +20,7 @@ export function podWarnings(pod: Pod, old: Pod | undefined): string[] {
   return [...warnings, ...specWarnings(pod.spec, old?.spec, "spec")];
 }
 
-/** For workloads whose name is part of the hostnames of their pods. Only for creates. */
+/** Warns when a workload is created whose name is part of the hostnames of its pods. */
 export function hostnameWarnings(object: KubeObject, old: KubeObject | undefined): string[] {
   const messages = old ? [] : checkDns1123Label(object.metadata.name ?? "");
   if (messages.length === 0) return [];
