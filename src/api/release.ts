@@ -1,5 +1,5 @@
 /** The release of Kubernetes whose API kubun serves. docs/kubernetes-versions.md says how to move to the next one. */
 export const kubernetesRelease = { major: 1, minor: 37, patch: 2 } as const;
 
-/** `v1.37.2` */
+/** A tag looks like `v1.37.2`. */
 export const kubernetesTag = `v${kubernetesRelease.major}.${kubernetesRelease.minor}.${kubernetesRelease.patch}`;

@@ -40,7 +40,10 @@ export interface AccessWebhook {
   readonly unauthorizedMs: number;
   /** The version of `authorization.k8s.io`. */
   readonly version: string;
-  /** Whether a request is refused when the webhook does not answer; otherwise the next mode decides. */
+  /**
+   * `deniesOnFailure` says whether a request is refused when the webhook does not answer; otherwise the next mode
+   * decides.
+   */
   readonly deniesOnFailure: boolean;
   readonly matchConditions: readonly { readonly expression: string }[];
 }
@@ -52,7 +55,7 @@ export interface ReviewServer {
     /** PEM in base64. Absent: the authorities of the system. */
     readonly caBundle?: string | undefined;
     readonly isInsecure?: boolean | undefined;
-    /** PEM. */
+    /** The certificate and the key are PEM. */
     readonly client?: { readonly cert: string; readonly key: string } | undefined;
   };
   /** The name in the certificate, if it is not that of the URL. */

@@ -34,7 +34,7 @@ export interface ChainOptions {
   readonly flowControl: FlowControl;
   /** The number of objects of the resource: long lists take several seats. */
   readonly countOf: (info: ResourceRequestInfo) => number;
-  /** False once the server is closing. */
+  /** Returns false once the server is closing. */
   readonly isOpen: () => boolean;
 }
 

@@ -21,14 +21,14 @@ export interface RequestContext {
   readonly connectionUser: CertificateUser | undefined;
   /** A caller that may write only while it leads has this key. */
   readonly leaderKey: LeaderKey | undefined;
-  /** Set by the chain: first `info`, then `user`. Later middleware can rely on them. */
+  /** The chain sets `info` first, then `user`. Later middlewares can rely on them. */
   info: RequestInfo;
   user: UserInfo;
   /** The user before impersonation. Undefined until the request is authenticated. */
   authenticatedUser: UserInfo | undefined;
-  /** Undefined if the request is not audited. */
+  /** `audit` is undefined if the request is not audited. */
   audit: AuditRecord | undefined;
-  /** Set when flow control has dispatched the request. */
+  /** `seat` is set when flow control has dispatched the request. */
   seat: { readonly schema: string; readonly level: string } | undefined;
   /** Texts for `Warning` headers, in order, without duplicates. */
   readonly warnings: string[];
@@ -36,13 +36,13 @@ export interface RequestContext {
   readonly size: BodySize;
   readonly eventLoop: EventLoop;
   readonly offloader: Offloader;
-  /** Set for an item of a batch, which has no connection of its own. */
+  /** `item` is set for an item of a batch, which has no connection of its own. */
   readonly item?: BatchItem;
-  /** Set by a handler that responds before its work is done. The request keeps its seat until then. */
+  /** `work` is set by a handler that responds before its work is done. The request keeps its seat until then. */
   work?: Promise<unknown>;
-  /** True when the connection can be handed over after the handler accepts. */
+  /** `isUpgradable` is true when the connection can be handed over after the handler accepts. */
   readonly isUpgradable: boolean;
-  /** Set by a handler that accepts an upgrade; its Response is then not sent. */
+  /** `tunnel` is set by a handler that accepts an upgrade; its Response is then not sent. */
   tunnel: Tunnel | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface BodySize {
 export interface BatchItem {
   /** Must not be changed: it can be the object of a client in this process. */
   readonly content: unknown;
-  /** Set by a handler that succeeds. Its Response then has only a status code. */
+  /** `answer` is set by a handler that succeeds. Its Response then has only a status code. */
   answer: ItemAnswer | undefined;
 }
 

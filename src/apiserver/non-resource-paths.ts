@@ -104,7 +104,7 @@ function withType(response: Response, type: string): Response {
   return response;
 }
 
-/** What `/` lists: the paths without parameters, and those of each group and version. */
+/** Returns what `/` lists: the paths without parameters, and those of each group and version. */
 function listedPaths(routes: readonly { readonly path: string }[], source: DiscoverySource): readonly string[] {
   const groups = [...source.catalogue.groups.keys()].filter((group) => group !== "");
   const versions = groups.flatMap((group) => versionsOf(source, group).map((version) => `${group}/${version}`));

@@ -40,7 +40,8 @@ export interface ApiServerOptions {
   /** The addresses by which pods and clients reach this API server. */
   readonly advertise: { readonly addresses: readonly string[]; readonly port: number };
   /**
-   * Whether other API servers use the same store: their endpoints are then set by `publishEndpoints`. Default false.
+   * `isOneOfSeveral` says whether other API servers use the same store: their endpoints are then set by
+   * `publishEndpoints`. Default false.
    */
   readonly isOneOfSeveral?: boolean;
   /**
@@ -55,8 +56,9 @@ export interface ApiServerOptions {
   readonly version: VersionInfo;
   readonly kubelet: KubeletConnector;
   /**
-   * Whether a client certificate is still accepted. Undefined, or a promise of it: this option does not know, and the
-   * keys of kubelets decide. Asked at each request, since a certificate can be revoked while its connection is open.
+   * Resolves with whether a client certificate is still accepted. Undefined, or a promise of it: this option does not
+   * know, and the keys of kubelets decide. Asked at each request, since a certificate can be revoked while its
+   * connection is open.
    */
   readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
   /** How long pods without own tolerations stay on a node that is not ready or unreachable. Default 5. */
@@ -85,11 +87,14 @@ export interface ApiServerOptions {
   /** Admission plugins to enable or disable, other than by default, and their configurations. */
   readonly admission?: AdmissionSettings;
   /**
-   * Whether all objects have managedFields (the default), or only those that were applied. The latter halves the size
-   * of small objects. All fields from before the first apply then belong to one manager.
+   * `fieldTracking` says whether all objects have managedFields (the default), or only those that were applied. The
+   * latter halves the size of small objects. All fields from before the first apply then belong to one manager.
    */
   readonly fieldTracking?: FieldTracking;
-  /** Whether pods of one template are copied from the first of them. Default true; false creates each step by step. */
+  /**
+   * `templateCache` says whether pods of one template are copied from the first of them. Default true; false creates
+   * each step by step.
+   */
   readonly templateCache?: boolean;
   /** A thread for the work on large objects. Without it, this thread does everything, and yields between the parts. */
   readonly workerThread?: TaskRunner;

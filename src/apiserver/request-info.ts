@@ -8,7 +8,7 @@ export interface ResourceRequestInfo extends GroupVersionResource {
   /** get, list, watch, create, update, patch, delete, deletecollection */
   readonly verb: string;
   readonly path: string;
-  /** Empty for cluster scope and for requests over all namespaces. */
+  /** `namespace` is empty for cluster scope and for requests over all namespaces. */
   readonly namespace: string;
   readonly name: string;
   readonly subresource: string;

@@ -32,9 +32,9 @@ import { timeLimit } from "./time-limit.ts";
 import type { ApiServer } from "./types.ts";
 
 interface ServerState {
-  /** False once the server is closing. */
+  /** `isOpen` is false once the server is closing. */
   isOpen: boolean;
-  /** True when the objects that every cluster has exist. */
+  /** `isBootstrapped` is true when the objects that every cluster has exist. */
   isBootstrapped: boolean;
 }
 

@@ -26,7 +26,7 @@ export class TokenBuckets {
     });
   }
 
-  /** False if the rate is exceeded. */
+  /** Returns false if the rate is exceeded. */
   take(key: string, nowMs: number): boolean {
     const bucket = this.#buckets.getOrCreate(key, () => new TokenBucket(this.#rate, nowMs));
     return bucket.take(nowMs);

@@ -57,7 +57,7 @@ export interface UserInfo {
 
 /** The owner of a client certificate. */
 export interface CertificateUser extends UserInfo {
-  /** SPKI, PEM. */
+  /** The key is SPKI in PEM. */
   readonly publicKey?: string;
 }
 

@@ -4,8 +4,8 @@ import { type FieldSet, isEmpty } from "./field-set.ts";
 import type { PathElement } from "./path-element.ts";
 
 /**
- * Whether a member of `fields` is new in `after`, or has another value than in `before`. A map counts only if it is new,
- * because its keys can belong to other managers.
+ * Returns whether a member of `fields` is new in `after`, or has another value than in `before`. A map counts only if
+ * it is new, because its keys can belong to other managers.
  */
 export function hasChangedField(fields: FieldSet, before: unknown, after: unknown): boolean {
   if (after === undefined) return false;

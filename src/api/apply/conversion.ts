@@ -6,7 +6,7 @@ import type { JsonObject } from "#lib/base/index.ts";
 
 export interface Conversion {
   readonly object: JsonObject;
-  /** API versions. */
+  /** `from` and `to` are API versions. */
   readonly from: string;
   readonly to: string;
 }

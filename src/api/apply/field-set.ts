@@ -28,7 +28,7 @@ export function isEmpty(set: FieldSet): boolean {
   return true;
 }
 
-/** Whether the field of `entry` is itself a member, not only its children. */
+/** Returns whether the field of `entry` is itself a member, not only its children. */
 const isOwned = (entry: FieldSet): boolean => self in entry || isEmpty(entry);
 
 /** The entry with the children `below`, itself a member or not. Undefined if the entry would say nothing. */

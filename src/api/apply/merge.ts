@@ -87,7 +87,7 @@ function mergeLists(old: readonly unknown[], next: readonly unknown[], shape: Li
   return merged.length > 0 ? merged : undefined;
 }
 
-/** Undefined for an item without its keys. It may be older than the list's type, and stays. */
+/** Returns undefined for an item without its keys. It may be older than the list's type, and stays. */
 function keyOf(item: unknown, shape: ListShape): PathElement | undefined {
   const indexed = elementOf(shape, item);
   return "element" in indexed ? indexed.element : undefined;

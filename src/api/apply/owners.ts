@@ -9,7 +9,7 @@ export interface Writer {
   readonly manager: string;
   readonly operation: "Apply" | "Update";
   readonly apiVersion: string;
-  /** Empty for the object itself. */
+  /** `subresource` is empty for the object itself. */
   readonly subresource: string;
 }
 
@@ -19,7 +19,7 @@ export interface Owner extends Writer {
   readonly time: string | undefined;
 }
 
-/** Keyed by `idOf`. */
+/** The key is `idOf`. */
 export type Owners = ReadonlyMap<string, Owner>;
 
 export const noOwners: Owners = new Map();
@@ -82,7 +82,7 @@ export function ownersBefore(
   }
 }
 
-/** Undefined if there are no owners. Appliers come first, then the order is by time. */
+/** Returns undefined if there are no owners. Appliers come first, then the order is by time. */
 export function managedFieldsOf(owners: Owners): ManagedFieldsEntry[] | undefined {
   if (owners.size === 0) return undefined;
   return [...owners.values()]

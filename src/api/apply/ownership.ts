@@ -33,7 +33,7 @@ interface Write {
 }
 
 export interface Update extends Write {
-  /** Undefined for a new object. */
+  /** `old` is undefined for a new object. */
   readonly old: object | undefined;
   readonly next: object;
 }
@@ -112,7 +112,7 @@ class Changes {
     this.#next = next;
   }
 
-  /** Undefined for a version that is no longer served. */
+  /** The result is undefined for a version that is no longer served. */
   *at(apiVersion: string): WithConversions<Comparison | undefined> {
     if (!this.#known.has(apiVersion)) this.#known.set(apiVersion, yield* this.#compare(apiVersion));
     return this.#known.get(apiVersion);

@@ -55,7 +55,7 @@ export class StructShape {
     this.type = type;
   }
 
-  /** Keyed and sorted by name. */
+  /** The fields are keyed and sorted by name. */
   get fields(): ReadonlyMap<string, StructField> {
     return (this.#fields ??= new Map(
       [...this.type.fields.values()]
@@ -79,7 +79,7 @@ export class StructShape {
 /** Shapes of values with named fields. */
 export type NamedShape = StructShape | MapShape | UntypedShape;
 
-/** Undefined for a field that the struct does not have. */
+/** Returns undefined for a field that the struct does not have. */
 export function shapeOfMember(shape: NamedShape, name: string): Shape | undefined {
   if (shape.kind === "untyped") return shape;
   return shape.kind === "map" ? shape.value : (shape.fields.get(name)?.shape ?? shape.rest);
@@ -209,7 +209,7 @@ export type JsonMap = Readonly<Record<string, unknown>>;
 export const asMap = (value: unknown): JsonMap | undefined => (isJsonObject(value) ? value : undefined);
 export const asList = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 
-/** Null, undefined, an empty map or an empty list. */
+/** Returns true for null, undefined, an empty map and an empty list. */
 export function isBlank(value: unknown): boolean {
   if (typeof value !== "object") return value === undefined;
   for (const _ in value) return false;

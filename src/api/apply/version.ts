@@ -16,7 +16,7 @@ export interface ApplyVersion {
 export interface ApplyVersions {
   /** The version of the request. */
   readonly requested: ApplyVersion;
-  /** Undefined for a version that is no longer served. Its field sets are dropped. */
+  /** Returns undefined for a version that is no longer served. Its field sets are dropped. */
   find(apiVersion: string): ApplyVersion | undefined;
 }
 

@@ -188,7 +188,7 @@ interface DefinitionLine {
   readonly schema: JSONSchemaProps;
 }
 
-/** Parsed when the cluster is made, and not kept. */
+/** The definitions are parsed when the cluster is made, and not kept. */
 export function gatewayDefinitions(): readonly CustomResourceDefinition[] {
   const lines = text.trimEnd().split("\n");
   return lines.map((line) => {

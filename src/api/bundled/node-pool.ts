@@ -20,7 +20,7 @@ export interface NodePoolSpec {
   readonly price: number;
   readonly startTimeoutSeconds: number;
   readonly scaleDown: { readonly idleSeconds: number; readonly cooldownSeconds: number; readonly belowPercent: number };
-  /** Exactly one. */
+  /** A pool has exactly one provider. */
   readonly provider: {
     readonly command?: { readonly name: string; readonly args?: readonly string[] };
     readonly webhook?: { readonly url: string; readonly caBundle?: string; readonly tokenFile?: string };

@@ -41,7 +41,7 @@ export interface TrafficReport extends TrafficCounts {
   readonly periodMs: number;
 }
 
-/** A proxy reports so often while there is traffic. */
+/** A proxy reports at this interval while there is traffic. */
 export const trafficReportMs = 2_000;
 
 export const noTraffic: TrafficCounts = { requests: 0, responses: 0, errors: 0, newResponses: 0, newErrors: 0 };

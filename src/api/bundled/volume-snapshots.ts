@@ -38,7 +38,7 @@ export interface VolumeSnapshotContent extends KubeObject {
     /** Nanoseconds since 1970. */
     readonly creationTime?: number;
     readonly readyToUse?: boolean;
-    /** Bytes. */
+    /** The size is in bytes. */
     readonly restoreSize?: number;
     readonly error?: SnapshotError;
   };
@@ -83,7 +83,7 @@ const oneOf = (...names: string[]): JSONSchemaProps => ({
 });
 const error = object({ message: text, time });
 
-/** Built when the cluster is made, and not kept. */
+/** The definitions are built when the cluster is made, and not kept. */
 export const snapshotDefinitions = (): readonly CustomResourceDefinition[] => [
   snapshotDefinition(),
   contentDefinition(),

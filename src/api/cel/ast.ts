@@ -75,7 +75,7 @@ export interface MapExpr extends Node {
   readonly entries: readonly (Element & { readonly key: Expr })[];
 }
 
-/** `Object.spec{replicas: 3}` */
+/** An example is `Object.spec{replicas: 3}`. */
 export interface StructExpr extends Node {
   readonly kind: "struct";
   readonly name: string;

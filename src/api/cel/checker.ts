@@ -96,7 +96,10 @@ class Checker {
   readonly #slots = new Map<MacroExpr, number>();
   /** Names bound by the macros around the current node, innermost last. */
   readonly #locals: Local[] = [];
-  /** Whether lists and maps can have elements of different types. This is so in the arguments of `format`. */
+  /**
+   * `#allowsMixedTypes` says whether lists and maps can have elements of different types. This is so in the arguments
+   * of `format`.
+   */
   #allowsMixedTypes = false;
 
   constructor(environment: Environment) {

@@ -13,7 +13,7 @@ export interface Environment {
 
 export interface StructDeclaration {
   readonly type: CelType;
-  /** Undefined if there is no such field. */
+  /** Returns undefined if there is no such field. */
   field(name: string): CelType | undefined;
   make(fields: ReadonlyMap<string, Value>): Value;
 }

@@ -287,7 +287,7 @@ function otherwise(target: Evaluate, other: Evaluate, name: "or" | "orValue"): E
   };
 }
 
-/** Undefined if the field is not set or the operand has no fields. The field of an optional is an optional. */
+/** Returns undefined if the field is not set or the operand has no fields. The field of an optional is an optional. */
 function fieldOf(operand: Value, field: string): Value | undefined {
   if (operand instanceof StructValue) return operand.get(unescapeName(field));
   if (operand instanceof MapValue) {

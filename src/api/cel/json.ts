@@ -40,7 +40,7 @@ const dyn: CelType = { kind: "dyn" };
 
 const isDouble = (type: CelType): boolean => type.kind === "simple" && type.name === "double";
 
-/** `format: date` */
+/** A string with `format: date` matches this pattern. */
 const dateOnly = /^\d{4}-\d{2}-\d{2}$/;
 
 function fromText(text: string, type: CelType): Value {

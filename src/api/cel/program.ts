@@ -64,8 +64,8 @@ export class SharedBudget {
   }
 
   /**
-   * True after about 20 ms of work. Between two expressions, other work of the thread can then be done. Starts the next
-   * period.
+   * Returns true after about 20 ms of work. Between two expressions, other work of the thread can then be done. Starts
+   * the next period.
    */
   takePause(): boolean {
     if (this.#spent < stepsPerPause) return false;

@@ -32,7 +32,7 @@ export function parseTimestamp(text: string): Timestamp | undefined {
   return timestampOf(nanos, Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)));
 }
 
-/** Undefined if the year is not between 1 and 9999. */
+/** Returns undefined if the year is not between 1 and 9999. */
 export function timestampOf(nanos: bigint, offsetMinutes = 0): Timestamp | undefined {
   const isInRange = nanos >= secondsMin * nanosPerSecond && nanos < (secondsMax + 1n) * nanosPerSecond;
   return isInRange ? new Timestamp(nanos, offsetMinutes) : undefined;

@@ -41,7 +41,7 @@ export interface TypeType {
 export interface ObjectType {
   readonly kind: "object";
   readonly name: string;
-  /** Undefined if there is no such field. */
+  /** Returns undefined if there is no such field. */
   field(name: string): CelType | undefined;
 }
 
@@ -99,8 +99,8 @@ export function formatType(type: CelType): string {
 export type Bindings = Map<string, CelType>;
 
 /**
- * Whether a value of type `source` can be used where `target` is expected. `dyn` is always accepted, because its type
- * is checked at evaluation. Binds the type parameters of `target`.
+ * Returns whether a value of type `source` can be used where `target` is expected. `dyn` is always accepted, because
+ * its type is checked at evaluation. Binds the type parameters of `target`.
  */
 export function isAssignable(target: CelType, source: CelType, bindings: Bindings): boolean {
   if (target.kind === "parameter") return bind(target.name, source, bindings);

@@ -34,7 +34,7 @@ export class Duration {
 
 export abstract class MapValue {
   abstract readonly size: number;
-  /** Undefined if there is no such key. The keys 1, 1u and 1.0 are the same. */
+  /** Returns undefined if there is no such key. The keys 1, 1u and 1.0 are the same. */
   abstract get(key: Value): Value | undefined;
   abstract keys(): Iterable<Value>;
   /** The result of `in`. A map can have values for keys that it does not contain. */
@@ -46,7 +46,7 @@ export abstract class MapValue {
 /** A value with declared fields. */
 export abstract class StructValue {
   abstract readonly typeName: string;
-  /** Undefined if the field is not set. */
+  /** Returns undefined if the field is not set. */
   abstract get(field: string): Value | undefined;
   abstract fields(): readonly string[];
   /** Undeclared fields. Expressions cannot read them, but `==` compares them. */

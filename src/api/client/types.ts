@@ -19,7 +19,7 @@ export interface ResourceReference<T extends KubeObject> {
 
 export interface ObjectName {
   readonly name: string;
-  /** Absent for cluster-scoped kinds. */
+  /** `namespace` is absent for cluster-scoped kinds. */
   readonly namespace?: string;
 }
 

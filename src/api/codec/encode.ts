@@ -26,7 +26,7 @@ function mustType(object: object): StructType {
   return type;
 }
 
-/** Undefined if the kind is not built in. */
+/** Returns undefined if the kind is not built in. */
 export function typeOfObject(object: object): StructType | undefined {
   const given = givenKind(object as Record<string, unknown>);
   return given && typeOfKind(given);

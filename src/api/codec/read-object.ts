@@ -156,7 +156,7 @@ class Reader implements ReadResult {
 const isNumeric = (type: Type): boolean => type.kind === "scalar" && /^(?:int|float)/.test(type.scalar);
 const goStruct = (type: StructType): string => type.name.slice(type.name.indexOf(".") + 1);
 
-/** Whether a zero value is dropped. An empty list of managedFields has a meaning: it removes all owners. */
+/** Returns whether a zero value is dropped. An empty list of managedFields has a meaning: it removes all owners. */
 const isLeftOut = ({ name, omitempty, pointer }: Field): boolean => omitempty && !pointer && name !== "managedFields";
 
 function zeroOf(type: Type): unknown {

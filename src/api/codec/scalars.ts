@@ -69,7 +69,8 @@ export function zeroScalar(scalar: Scalar): unknown {
 }
 
 /**
- * Whether Go omits the value of a field with omitempty. Time, quantity and others are structs in Go, and never omitted.
+ * Returns whether Go omits the value of a field with omitempty. Time, quantity and others are structs in Go, and never
+ * omitted.
  */
 export function isEmptyScalar(scalar: Scalar, value: unknown): boolean {
   switch (scalar) {

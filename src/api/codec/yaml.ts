@@ -37,7 +37,7 @@ const floatTag = defineScalarTag("tag:yaml.org,2002:float", {
 const schema = FAILSAFE_SCHEMA.withTags(nullYaml11Tag, boolYaml11Tag, intTag, floatTag, mergeTag);
 
 export interface YamlDocument {
-  /** Undefined for an empty document. */
+  /** `value` is undefined for an empty document. */
   readonly value: unknown;
   /** Duplicate keys, in upstream's words. The last of several equal keys wins. */
   readonly problems: readonly string[];

@@ -8,7 +8,7 @@ type Step = (values: readonly unknown[]) => unknown[];
 
 export type JsonPath = (object: unknown) => readonly unknown[];
 
-/** Undefined if the text is not a valid path. */
+/** Returns undefined if the text is not a valid path. */
 export function parseJsonPath(text: string): JsonPath | undefined {
   const steps: Step[] = [];
   let rest = text;

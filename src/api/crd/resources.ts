@@ -38,7 +38,7 @@ export function resourcesOf(
     .map((version) => resourceOf(definition, version, { stored, isTerminating }));
 }
 
-/** Whether the definition is being deleted. */
+/** Returns whether the definition is being deleted. */
 export const isBeingDeleted = ({ metadata }: CustomResourceDefinition): boolean =>
   metadata.deletionTimestamp !== undefined;
 

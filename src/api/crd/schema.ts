@@ -25,7 +25,7 @@ export const isEmbedded = (schema: Schema): boolean => schema["x-kubernetes-embe
 
 export const isIntOrString = (schema: Schema): boolean => schema["x-kubernetes-int-or-string"] === true;
 
-/** Whether the condition is true for the schema or any schema inside it. */
+/** Returns whether the condition is true for the schema or any schema inside it. */
 export function hasSchema(schema: Schema, is: (schema: Schema) => boolean): boolean {
   if (is(schema)) return true;
   for (const each of schemasBelow(schema)) if (hasSchema(each, is)) return true;

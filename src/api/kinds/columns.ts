@@ -32,7 +32,7 @@ export const createdAtColumn: TableColumn<KubeObject> = {
 export const fallbackColumns: readonly TableColumn<KubeObject>[] = [nameColumn, createdAtColumn];
 
 interface ColumnOptions {
-  /** Shown with `-o wide` only. */
+  /** The column is shown with `-o wide` only. */
   readonly wide?: boolean;
 }
 

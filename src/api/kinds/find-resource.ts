@@ -3,7 +3,7 @@ import { assert } from "#lib/base/index.ts";
 import * as kinds from "./index.ts";
 import type { ResourceDefinition } from "./resource-definition.ts";
 
-/** Sorted by name, as in discovery. */
+/** The resources are sorted by name, as in discovery. */
 export const resources: readonly ResourceDefinition[] = checkResources(
   Object.values(kinds).sort((a, b) => (idOf(a) < idOf(b) ? -1 : 1)),
 );

@@ -38,8 +38,8 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly toStored?: (object: T) => KubeObject;
   readonly fromStored?: (stored: KubeObject) => T;
   /**
-   * Whether objects with equal content are created alike: the results of defaults, strategy and validation do not
-   * depend on the name of the object or on the time.
+   * Returns whether objects with equal content are created alike: the results of defaults, strategy and validation do
+   * not depend on the name of the object or on the time.
    */
   readonly isSameForAllNames?: (object: T) => boolean;
   /** Sets missing fields of a decoded object, in place. Idempotent. */
@@ -60,18 +60,18 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
    * a manager ownership of them. Fields that follow from the subresources are not listed (see `apply/version.ts`).
    */
   readonly resetFields?: { readonly main?: readonly string[]; readonly status?: readonly string[] };
-  /** Called in addition to `validate` for creates. */
+  /** `validateCreate` is called in addition to `validate` for creates. */
   readonly validateCreate?: (object: T) => FieldError[];
-  /** Called in addition to `validate` for updates: which changes are allowed. */
+  /** `validateUpdate` is called in addition to `validate` for updates: which changes are allowed. */
   readonly validateUpdate?: (next: T, old: T) => FieldError[];
   readonly validateStatusUpdate?: (next: T, old: T) => FieldError[];
   /** The rule for names. Returns messages. Default: a DNS-1123 subdomain. */
   readonly validateName?: (name: string) => string[];
   /** If false, an update must contain the resourceVersion that it replaces. Default: true. */
   readonly allowsUnconditionalUpdate?: boolean;
-  /** Whether a PUT creates the object if it does not exist. Default: false. */
+  /** `allowsCreateOnUpdate` says whether a PUT creates the object if it does not exist. Default: false. */
   readonly allowsCreateOnUpdate?: boolean;
-  /** Whether metadata.generation is incremented when anything but metadata and status changes. */
+  /** `hasGeneration` says whether metadata.generation is incremented when anything but metadata and status changes. */
   readonly hasGeneration: boolean;
   /**
    * Fields for selectors, in addition to metadata.name and metadata.namespace. Returns all fields even for an empty
@@ -94,7 +94,7 @@ export interface CustomResource {
   readonly selectableFields: readonly string[];
   readonly listKind: string;
   readonly schema: () => JSONSchemaProps;
-  /** Whether the definition is being deleted. Then no objects can be created. */
+  /** Returns whether the definition is being deleted. Then no objects can be created. */
   readonly isTerminating: () => boolean;
   /** The deprecation warning of the version. */
   readonly deprecation: string | undefined;

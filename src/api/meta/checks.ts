@@ -52,7 +52,7 @@ export function validateRequiredLabel(value: string | undefined, path: string): 
   return value ? validateDns1123Label(value, path) : [required(path)];
 }
 
-/** `example.com/some-controller` */
+/** A valid value looks like `example.com/some-controller`. */
 export function validateDomainPrefixedPath(value: string, path: string): FieldError[] {
   if (value === "") return [required(path)];
   const slash = value.indexOf("/");

@@ -6,13 +6,13 @@ import { checkPercent } from "./names.ts";
 
 export type IntOrString = number | string;
 
-/** Undefined if the value is not a percentage. */
+/** Returns undefined if the value is not a percentage. */
 export function percentOf(value: IntOrString): number | undefined {
   if (typeof value !== "string" || checkPercent(value).length > 0) return undefined;
   return Number(value.slice(0, -1));
 }
 
-/** 0 or 0%. */
+/** Returns true for 0 and 0%. */
 export function isZeroCount(value: IntOrString): boolean {
   return value === 0 || percentOf(value) === 0;
 }

@@ -12,7 +12,7 @@ export type SelectorOperator = "=" | "==" | "!=" | "in" | "notin" | "exists" | "
 export interface Requirement {
   readonly key: string;
   readonly operator: SelectorOperator;
-  /** Sorted, without duplicates. */
+  /** The values are sorted, without duplicates. */
   readonly values: readonly string[];
 }
 
@@ -70,7 +70,7 @@ function compareIntegers(requirement: Requirement, value: string | undefined): b
   return requirement.operator === "gt" ? left > right : left < right;
 }
 
-/** Undefined if the text is not a 64-bit integer. Also for the operators Gt and Lt of node affinity. */
+/** Returns undefined if the text is not a 64-bit integer. Also for the operators Gt and Lt of node affinity. */
 export function parseInteger(text: string | undefined): bigint | undefined {
   if (text === undefined || !/^[+-]?[0-9]+$/.test(text)) return undefined;
   const value = BigInt(text.replace(/^\+/, ""));
@@ -148,7 +148,10 @@ export function formatLabelSelector(selector: LabelSelector | undefined): string
 }
 
 export interface LabelSelectorRules {
-  /** Whether values in matchExpressions must be valid label values. Some kinds do not require it, for old objects. */
+  /**
+   * `checkValues` says whether values in matchExpressions must be valid label values. Some kinds do not require it, for
+   * old objects.
+   */
   readonly checkValues?: boolean;
 }
 

@@ -195,7 +195,7 @@ export function checkHttpHeaderName(value: string): string[] {
   return [regexMessage(message, httpHeaderName, ["X-Header-Name"])];
 }
 
-/** `*.example.com` */
+/** A valid value looks like `*.example.com`. */
 export function checkWildcardSubdomain(value: string): string[] {
   const messages = checkLength(value, dns1123SubdomainLengthMax);
   if (!wildcardRegex.test(value)) {

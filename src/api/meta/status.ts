@@ -60,7 +60,7 @@ export function isNamespaceTerminating(error: unknown): boolean {
 /** An error in one field. Validation returns a list of them and never throws. */
 export interface FieldError {
   readonly type: FieldErrorType;
-  /** e.g. `spec.containers[0].image` */
+  /** An example is `spec.containers[0].image`. */
   readonly field: string;
   /** The invalid value. Some types of errors print it. */
   readonly value?: unknown;

@@ -15,7 +15,7 @@ export function isTolerated(tolerations: readonly Toleration[] | undefined, tain
   return (tolerations ?? []).some((each) => tolerates(each, taint));
 }
 
-/** Whether the node has a taint that forbids scheduling and is not tolerated. */
+/** Returns whether the node has a taint that forbids scheduling and is not tolerated. */
 export function hasUntoleratedTaint({ spec }: Node, tolerations: readonly Toleration[]): boolean {
   const taints = spec?.taints ?? [];
   return taints.some((each) => each.effect !== "PreferNoSchedule" && !isTolerated(tolerations, each));

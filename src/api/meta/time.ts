@@ -22,7 +22,7 @@ export function formatMicroTime(ms: number): string {
   return `${iso.slice(0, 23)}${String(micros).padStart(3, "0")}Z`;
 }
 
-/** Undefined if the text is absent or not a time. */
+/** Returns undefined if the text is absent or not a time. */
 export function parseTime(text: string | undefined | null): number | undefined {
   if (!text) return undefined;
   const ms = Date.parse(text);

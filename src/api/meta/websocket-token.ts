@@ -7,7 +7,7 @@ export function tokenProtocol(token: string): string {
 }
 
 export interface OfferedProtocols {
-  /** Absent if none was offered. Empty if it cannot be decoded, or if there are several. */
+  /** `token` is absent if none was offered. Empty if it cannot be decoded, or if there are several. */
   readonly token?: string;
   /** The other protocols. */
   readonly protocols: readonly string[];

@@ -15,9 +15,9 @@ export interface Dialect {
   property(reference: Schema, typeText?: string): Schema;
   readonly quantity: Schema;
   readonly intOrString: Schema;
-  /** False for v2: old clients would apply the defaults. */
+  /** `hasDefaults` is false for v2: old clients would apply the defaults. */
   readonly hasDefaults: boolean;
-  /** False for v2, which has no keywords for alternatives, null and unnamed fields. */
+  /** `hasAllKeywords` is false for v2, which has no keywords for alternatives, null and unnamed fields. */
   readonly hasAllKeywords: boolean;
   pathItem(item: PathItem): Schema;
   document(parts: DocumentParts): Schema;
@@ -39,14 +39,14 @@ export type Method = "get" | "put" | "post" | "delete" | "patch";
 export interface Operation {
   readonly id: string;
   readonly tag: string;
-  /** `x-kubernetes-action` */
+  /** The value of `x-kubernetes-action`. */
   readonly action?: string;
   readonly kind?: GroupVersionKind;
   readonly parameters: readonly Parameter[];
   readonly body?: { readonly types: readonly string[]; readonly schema: Schema; readonly optional?: boolean };
   readonly results: readonly string[];
   readonly result: Schema;
-  /** Whether the operation can return 201 in addition to 200. */
+  /** `creates` says whether the operation can return 201 in addition to 200. */
   readonly creates?: boolean;
 }
 

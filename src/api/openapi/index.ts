@@ -28,7 +28,7 @@ export interface OpenApiV3 {
 }
 
 export interface OpenApiDocument {
-  /** JSON. */
+  /** The bytes are JSON. */
   readonly bytes: Uint8Array;
   /** Changes with the content. Responses to requests with `?hash=` can be cached without expiry. */
   readonly hash: string;

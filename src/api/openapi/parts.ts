@@ -19,7 +19,7 @@ export interface OpenApiV2 {
   /** The API server makes them one by one in idle time, before the document is requested. */
   readonly parts: readonly OpenApiV2Part[];
   json(): Uint8Array;
-  /** gnostic's `openapi.v2.Document`. */
+  /** Returns the document as gnostic's `openapi.v2.Document`. */
   protobuf(): Uint8Array;
 }
 

@@ -6,7 +6,7 @@ import { typeOfKind } from "../schema/index.ts";
 import type { Method, Operation, Parameter, PathItem, Schema } from "./dialect.ts";
 import type { SchemaCollector } from "./schemas.ts";
 
-/** `api/v1`, `apis/apps/v1` */
+/** Returns a path such as `api/v1` or `apis/apps/v1`. */
 export const groupVersionPath = ({ group, version }: { readonly group: string; readonly version: string }): string =>
   group === "" ? `api/${version}` : `apis/${group}/${version}`;
 

@@ -1,4 +1,4 @@
-/** OpenAPI 3.0. */
+/** Builds the documents of OpenAPI 3.0. */
 import {
   type Dialect,
   extensionsOf,

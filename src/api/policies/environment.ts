@@ -89,9 +89,9 @@ export interface Scope {
   readonly variables?: ObjectType;
   /** The type of `object` and `oldObject`, if known. */
   readonly object?: CelType;
-  /** False for message expressions, which cannot use `authorizer`. */
+  /** `hasAuthorizer` is false for message expressions, which cannot use `authorizer`. */
   readonly hasAuthorizer?: boolean;
-  /** Whether the expression can contain `Object{…}` and `JSONPatch{…}`. */
+  /** `isMutation` says whether the expression can contain `Object{…}` and `JSONPatch{…}`. */
   readonly isMutation?: boolean;
 }
 

@@ -118,7 +118,7 @@ export function* mutate(
   return { object, failures };
 }
 
-/** Undefined if a `test` operation of the JSON patch fails. Then the object stays unchanged. */
+/** Returns undefined if a `test` operation of the JSON patch fails. Then the object stays unchanged. */
 function changed(
   object: KubeObject,
   value: Value,

@@ -140,7 +140,7 @@ function* deny(
   return denials;
 }
 
-/** Undefined if the expression fails, or if the message is too long or has several lines. */
+/** Returns undefined if the expression fails, or if the message is too long or has several lines. */
 function messageFrom(message: Expression, variables: Variables, budget: SharedBudget): string | undefined {
   try {
     const value = run(message, variables, budget);

@@ -41,7 +41,7 @@ export type Rule = (state: ClusterState & LocalState, context: RuleContext) => I
 export interface RuleContext {
   /** Milliseconds since a time of an object. 0 if the time is absent. */
   ageMs(time: string | undefined): number;
-  /** True if a state that began at `time` has lasted too long to be an ordinary delay. */
+  /** Returns true if a state that began at `time` has lasted too long to be an ordinary delay. */
   isOverdue(time: string | undefined): boolean;
   /** The newest Warning about an object. */
   warningOf(metadata: ObjectMeta): Event | undefined;

@@ -18,12 +18,12 @@ export function parseAmounts(list: Readonly<Record<string, string>> | undefined)
   );
 }
 
-/** Sorted by name. */
+/** The result is sorted by name. */
 export function formatAmounts(amounts: Amounts): Record<string, string> {
   return Object.fromEntries(sortedNames(amounts).map((name) => [name, formatQuantity(amounts.get(name)!)]));
 }
 
-/** `cpu=1,memory=2Gi` */
+/** Returns a text such as `cpu=1,memory=2Gi`. */
 export function amountsText(amounts: Amounts): string {
   return sortedNames(amounts)
     .map((name) => `${name}=${formatQuantity(amounts.get(name)!)}`)

@@ -92,7 +92,7 @@ function addDevices(usage: Map<string, Quantity>, { spec }: ResourceClaim): void
   for (const [className, total] of totals) usage.set(`${className}${deviceClassSuffix}`, parseQuantity(total));
 }
 
-/** Whether objects of a kind can use the quota's resource `name`. */
+/** Returns whether objects of a kind can use the quota's resource `name`. */
 export function appliesToKind({ group, plural }: Omit<CountedObject, "object">, name: string): boolean {
   if (name === `count/${qualifiedResource({ group, resource: plural })}`) return true;
   if (group === deviceGroup && plural === "resourceclaims") return name.endsWith(deviceClassSuffix);
@@ -122,7 +122,7 @@ export function countedResource(name: string): { readonly group: string; readonl
   return { plural, group: group.join(".") };
 }
 
-/** What the object uses of the quota. Empty if the quota does not apply to the object. */
+/** Returns what the object uses of the quota. Empty if the quota does not apply to the object. */
 export function usageIn(spec: ResourceQuotaSpec | undefined, counted: CountedObject, nowMs: number): Amounts {
   if (!isInScope(spec ?? {}, counted)) return new Map();
   return onlyNames(usageOf(counted, nowMs), parseAmounts(spec?.hard));

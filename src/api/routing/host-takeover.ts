@@ -22,7 +22,10 @@ export interface HostClaim extends HostOwner {
   readonly host: string;
   /** The key of the Gateway. Undefined for an Ingress. */
   readonly gateway?: string;
-  /** False for a route whose namespace the listener does not admit. Any namespace can write such a route, so it owns no host. */
+  /**
+   * `isAdmitted` is false for a route whose namespace the listener does not admit. Any namespace can write such a
+   * route, so it owns no host.
+   */
   readonly isAdmitted: boolean;
 }
 

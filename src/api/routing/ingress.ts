@@ -22,13 +22,13 @@ export const challengeAnnotation = "kubun.dev/acme-tls-challenge";
 const classAnnotation = "kubernetes.io/ingress.class";
 const redirectAnnotations = ["kubun.dev/ssl-redirect", "nginx.ingress.kubernetes.io/ssl-redirect"] as const;
 
-/** Whether the Ingress names a class of kubun. */
+/** Returns whether the Ingress names a class of kubun. */
 export function isServed({ metadata, spec }: Ingress, findClass: (name: string) => IngressClass | undefined): boolean {
   const name = spec?.ingressClassName ?? metadata.annotations?.[classAnnotation];
   return name !== undefined && findClass(name)?.spec?.controller === ingressController;
 }
 
-/** Those that name a class of kubun. */
+/** Returns the Ingresses that name a class of kubun. */
 export function servedIngresses(
   ingresses: { list(): Iterable<Ingress> },
   classes: { get(name: string): IngressClass | undefined },
@@ -91,7 +91,7 @@ export function planIngresses(ingresses: readonly Ingress[], taken?: ReadonlyMap
   return { routes: [...routes.values()], certificates, problems, owners };
 }
 
-/** What annotations say about all rules of the Ingress. */
+/** Returns what annotations say about all rules of the Ingress. */
 function changesOf(
   { metadata: { annotations = {} } }: Ingress,
   report: (message: string) => void,

@@ -35,7 +35,7 @@ export type PathMatch =
 export interface ValueMatch {
   readonly name: string;
   readonly value: string;
-  /** Set if `value` is a regular expression. */
+  /** `pattern` is set if `value` is a regular expression. */
   readonly pattern?: Pattern;
 }
 

@@ -42,7 +42,7 @@ export class RouteTable {
     return this.#hosts.get("")?.find((each) => matches(each, request, work));
   }
 
-  /** Whether any route names the host. */
+  /** Returns whether any route names the host. */
   knows(host: string): boolean {
     return this.#namesOf(host).some((name) => this.#hosts.has(name));
   }

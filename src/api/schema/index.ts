@@ -93,12 +93,12 @@ export interface Field {
 
 export interface StructSource {
   readonly name: string;
-  /** Called once, when the fields are first needed. */
+  /** `members` is called once, when the fields are first needed. */
   readonly members: () => readonly Field[];
   readonly mapType?: string | undefined;
   /** Has apiVersion and kind, so it can be a request body. */
   readonly isKind?: boolean;
-  /** Made from the schema of a custom resource. */
+  /** `isCustom` says that the type was made from the schema of a custom resource. */
   readonly isCustom?: boolean;
   /** The kind of a custom resource. */
   readonly kindName?: KindName;

@@ -37,9 +37,9 @@ export interface TypeData {
 }
 
 export interface PackageData {
-  /** e.g. `rbac/v1` */
+  /** An example is `rbac/v1`. */
   readonly package: string;
-  /** e.g. `rbac.authorization.k8s.io` */
+  /** An example is `rbac.authorization.k8s.io`. */
   readonly group: string;
   readonly version: string;
 }

@@ -37,7 +37,7 @@ export class AdmissionChain {
     }
   }
 
-  /** Whether admission has the same result for every object that differs from this one in the name only. */
+  /** Returns whether admission has the same result for every object that differs from this one in the name only. */
   isReusable(request: AdmissionRequest): boolean {
     const forAnyName = { ...request, isForAnyName: true };
     return this.#plugins.every((plugin) => plugin.isReusable || !isFor(plugin, forAnyName));

@@ -14,10 +14,13 @@ export function kindOf({ definition, subresource }: RequestedResource): KindName
     : { group: own.group ?? group, version: own.version ?? version, kind: own.kind };
 }
 
-/** Whether the object has the kind of the resource itself, and so can be converted to the resource's other versions. */
+/**
+ * Returns whether the object has the kind of the resource itself, and so can be converted to the resource's other
+ * versions.
+ */
 export const isStoredKind = (of: RequestedResource): boolean => kindOf(of).kind === of.definition.kind;
 
-/** Undefined where there is no type data for the kind. */
+/** Returns undefined where there is no type data for the kind. */
 export function typeOfObject(of: RequestedResource): TypeReference | undefined {
   return isStoredKind(of) ? of.definition.type : typeOfKind(kindOf(of));
 }

@@ -30,8 +30,8 @@ export interface AdmissionPlugin {
   readonly isReusable?: true;
   matches(request: AdmissionRequest): boolean;
   /**
-   * Called once before all requests, if the plugin is on. Throws if the configuration is not valid, or missing and
-   * needed.
+   * `configure` is called once before all requests, if the plugin is on. Throws if the configuration is not valid, or
+   * missing and needed.
    */
   configure?(configuration: PluginConfiguration): void | Promise<void>;
   /** The mutating half: may change `request.object`. */
@@ -56,15 +56,15 @@ export interface AdmissionRequest {
   /** An object without a name has its `generateName` here. */
   readonly name: string;
   /**
-   * Undefined for DELETE. For a subresource with a kind of its own, such as `binding`, an object of that kind
-   * (`kinds.ts`).
+   * `object` is undefined for DELETE. For a subresource with a kind of its own, such as `binding`, an object of that
+   * kind (`kinds.ts`).
    */
   readonly object: KubeObject | undefined;
   readonly old: KubeObject | undefined;
   readonly user: UserInfo;
   readonly dryRun: boolean;
   readonly warn: (text: string) => void;
-  /** Undefined for writes of the API server itself. Webhooks and policies do not apply to those. */
+  /** `client` is undefined for writes of the API server itself. Webhooks and policies do not apply to those. */
   readonly client: ClientRequest | undefined;
   /** The request stands for objects of any name: `matches` answers whether it would match one of them. */
   readonly isForAnyName?: boolean;
@@ -76,7 +76,7 @@ export interface ClientRequest {
   readonly verb: string;
   /** `CreateOptions`, `UpdateOptions` or `DeleteOptions`. */
   readonly options: object | undefined;
-  /** Aborted when the client is gone. */
+  /** The signal is aborted when the client is gone. */
   readonly signal: AbortSignal;
   /** Adds an annotation to the events of the audit log that have this level or more. */
   annotate(key: string, value: string, level?: "Metadata" | "Request"): void;
@@ -104,11 +104,11 @@ export interface PluginContext {
   /** Converts between equivalent definitions. Does not change its argument. */
   convert(object: KubeObject, from: ResourceDefinition, to: ResourceDefinition): KubeObject | Promise<KubeObject>;
   authorize(user: UserInfo, attributes: Attributes): Deciding;
-  /** Whether at least one of these is allowed. */
+  /** Resolves with whether at least one of these is allowed. */
   allows(user: UserInfo, ...anyOf: readonly Attributes[]): Promise<boolean>;
   /** The rules that roles grant the user in the namespace and in the whole cluster. */
   rulesHeld(user: UserInfo, namespace: string): readonly PolicyRule[];
-  /** Undefined when there is no such role. */
+  /** Returns undefined when there is no such role. */
   rulesOfRole(ref: { kind: string; namespace: string; name: string }): readonly PolicyRule[] | undefined;
   uuid(): string;
   /** Resolves in a later turn of the event loop, so that other requests are served. */

@@ -4,7 +4,7 @@ import type { AdmissionRequest } from "./plugin.ts";
 
 export interface PodImage {
   readonly reference: string;
-  /** `spec.containers[0].imagePullPolicy` */
+  /** An example is `spec.containers[0].imagePullPolicy`. */
   readonly policyPath: string;
   readonly policy: string | undefined;
   setPolicy(policy: PullPolicy): void;

@@ -96,7 +96,7 @@ export class Aggregator {
     return ({ group, version }) => known.get(`${group}/${version}`);
   }
 
-  /** Undefined when the server is not available or does not have the document. */
+  /** Resolves with undefined when the server is not available or does not have the document. */
   async document(
     { service, isAvailable }: Pick<Remote, "service" | "isAvailable">,
     path: string,
@@ -114,7 +114,7 @@ async function bodyOf(context: RequestContext): Promise<OutboundRequest["body"]>
   return item !== undefined || length <= bodyBytesMax ? readBody(context) : (request.body ?? undefined);
 }
 
-/** Undefined when the document is not a valid APIResourceList. */
+/** Returns undefined when the document is not a valid APIResourceList. */
 function readResources({ value }: RemoteDocument): readonly APIResource[] | undefined {
   try {
     return decodeParsed<APIResourceList>(value, "meta/v1.APIResourceList").object.resources;

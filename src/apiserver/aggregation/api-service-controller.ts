@@ -41,7 +41,7 @@ const responseTimeoutMs = 5_000;
 
 export class ApiServiceController {
   readonly #options: ApiServiceControllerOptions;
-  /** Undefined while another API server runs the controller. */
+  /** `#running` is undefined while another API server runs the controller. */
   #running: { readonly leaderKey: LeaderKey | undefined } | undefined;
   #isReconciling = false;
   #hasChanged = false;

@@ -14,7 +14,7 @@ export const discoveryFailed = (message: string): Availability => unavailable("F
 
 const unavailable = (reason: string, message: string): Availability => ({ status: "False", reason, message });
 
-/** Undefined when the endpoints look fine: then only a request can show whether the server answers. */
+/** Returns undefined when the endpoints look fine: then only a request can show whether the server answers. */
 export function endpointProblem(reference: ServiceReference, backends: Backends): Availability | undefined {
   const { namespace = "", name = "", port = servicePortDefault } = reference;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;

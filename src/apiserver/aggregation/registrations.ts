@@ -16,7 +16,7 @@ const managedLabel = "kube-aggregator.kubernetes.io/automanaged";
 
 export interface RegistrationPlan {
   readonly create: readonly APIService[];
-  /** Names. */
+  /** The names of the registrations to remove. */
   readonly remove: readonly string[];
 }
 

@@ -33,7 +33,7 @@ export class RemoteDocuments {
     this.#extensions = extensions;
   }
 
-  /** Undefined when there is no JSON document. Returns the same object until the text changes. */
+  /** Resolves with undefined when there is no JSON document. Returns the same object until the text changes. */
   get(service: APIService, path: string): Promise<RemoteDocument | undefined> {
     const key = `${service.metadata.uid} ${path}`;
     const version = service.metadata.resourceVersion ?? "";

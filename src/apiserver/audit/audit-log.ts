@@ -54,14 +54,14 @@ export class AuditLog {
     this.#find = compilePolicy(policy);
   }
 
-  /** Called once for each request. */
+  /** `treatmentOf` is called once for each request. */
   treatmentOf(user: UserInfo | undefined, info: RequestInfo, name: () => string): Treatment {
     const treatment = this.#find(user, info, name);
     this.#levels[treatment.level]++;
     return treatment;
   }
 
-  /** Whether to log a refused request that the policy has at None. */
+  /** Returns whether to log a refused request that the policy has at None. */
   logsRefusal(username: string, address: string | undefined): boolean {
     if (!this.#logsRefusals) return false;
     const isLogged = this.#refusals.take(`${username} ${address}`, this.#options.world.clock.monotonicMs());

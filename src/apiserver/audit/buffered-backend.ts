@@ -89,7 +89,7 @@ export class BufferedBackend implements AuditBackend {
     return undefined;
   }
 
-  /** Undefined if the event is too large even without its bodies. */
+  /** Returns undefined if the event is too large even without its bodies. */
   #fitting({ text, shortened }: AuditEvent): string | undefined {
     const max = this.#options.truncate?.eventSizeMax ?? Number.POSITIVE_INFINITY;
     if (text.length <= max) return text;

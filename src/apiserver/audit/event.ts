@@ -29,7 +29,7 @@ export interface StageReached {
   readonly status?: Partial<Status> | undefined;
 }
 
-/** Encoded once for all backends. */
+/** An event is encoded once for all backends. */
 export interface AuditEvent {
   /** One line of JSON, without its end. */
   readonly text: string;

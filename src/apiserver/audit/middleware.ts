@@ -77,7 +77,7 @@ class Journal {
     this.#clock = clock;
   }
 
-  /** Undefined at level None. */
+  /** Returns undefined at level None. */
   recordFor({ authenticatedUser, info, url }: RequestContext): AuditRecord | undefined {
     const treatment = this.#log.treatmentOf(authenticatedUser, info, () => targetName(info, url));
     return treatment.level === "None" ? undefined : new AuditRecord(treatment, info);

@@ -28,7 +28,7 @@ export interface PolicyRule {
   /** The empty string matches resources without a namespace. */
   readonly namespaces?: readonly string[];
   readonly nonResourceURLs?: readonly string[];
-  /** Added to those of the policy. */
+  /** These stages are added to those of the policy. */
   readonly omitStages?: readonly Stage[];
   readonly omitManagedFields?: boolean;
 }
@@ -182,7 +182,7 @@ function matchesPath(pattern: string, path: string): boolean {
 
 type Resource = Pick<ResourceRequestInfo, "group" | "resource" | "subresource">;
 
-/** Whether the policy wants to log bodies of at least some requests for the resource. */
+/** Returns whether the policy wants to log bodies of at least some requests for the resource. */
 export function wantsBodiesOf({ rules }: Policy, resource: Resource): boolean {
   for (const { level, resources = [], nonResourceURLs = [], ...conditions } of rules) {
     const matching = resources.find((each) => matchesResource({ ...each, resourceNames: [] }, resource, () => ""));

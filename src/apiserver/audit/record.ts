@@ -42,7 +42,7 @@ export class AuditRecord {
     this.level = this.hasSecrets && treatment.level !== "None" ? "Metadata" : treatment.level;
   }
 
-  /** Whether events have everything that `level` logs. */
+  /** Returns whether events have everything that `level` logs. */
   has(level: Level): boolean {
     return levels.indexOf(this.level) >= levels.indexOf(level);
   }

@@ -34,7 +34,7 @@ export function bootstrapTokens(options: BootstrapTokensOptions): TokenAuthentic
   };
 }
 
-/** Undefined if the Secret authenticates no one. */
+/** Returns undefined if the Secret authenticates no one. */
 function userOf(
   secret: Secret | undefined,
   nowMs: number,
@@ -66,7 +66,7 @@ function equalTexts(secret: string, given: string): boolean {
 const isExpired = (expiration: string, nowMs: number): boolean =>
   expiration !== "" && !((parseTime(expiration) ?? -Infinity) > nowMs);
 
-/** Undefined if a group is none that bootstrap tokens may have. */
+/** Returns undefined if a group is none that bootstrap tokens may have. */
 function extraGroups(text: string): readonly string[] | undefined {
   const groups = text.split(",").filter((group) => group !== "");
   return groups.every((group) => /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/.test(group)) ? groups : undefined;

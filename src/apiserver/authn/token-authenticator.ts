@@ -3,8 +3,8 @@ import type { UserInfo } from "../types.ts";
 
 export interface TokenAuthenticator {
   /**
-   * Undefined for a token of another kind: the next authenticator is asked. Throws or rejects with TokenError for an
-   * invalid token. `audiences`: the token must be for one of these.
+   * Returns undefined for a token of another kind: the next authenticator is asked. Throws or rejects with TokenError
+   * for an invalid token. `audiences`: the token must be for one of these.
    */
   authenticate(
     token: string,
@@ -14,7 +14,7 @@ export interface TokenAuthenticator {
 
 export interface Authenticated {
   readonly user: UserInfo;
-  /** Those of the wanted audiences that the token is for. */
+  /** The list has those of the wanted audiences that the token is for. */
   readonly audiences: readonly string[];
 }
 

@@ -8,7 +8,7 @@ export interface Decision {
   readonly allowed: boolean;
   /** May be empty. The message of a refusal ends with it. */
   readonly reason: string;
-  /** True if the modes after this one must not allow the request. */
+  /** `denied` is true if the modes after this one must not allow the request. */
   readonly denied?: boolean;
   /** Why a mode could not decide. */
   readonly error?: string;
@@ -89,7 +89,7 @@ function ask(question: Question, index: number): Deciding {
   return withErrors(question, { allowed: false, reason: question.reasons.join("\n") });
 }
 
-/** Undefined if the next mode has to be asked. */
+/** Returns undefined if the next mode has to be asked. */
 function conclude(question: Question, answer: Decision | undefined): Decision | undefined {
   if (answer === undefined) return undefined;
   if (answer.allowed) return answer;

@@ -92,7 +92,7 @@ const legacyWorkloads =
 
 type GatheredRole = "view" | "edit" | "admin";
 
-/** What the definitions of the kinds say in `roles`. One rule for each group and kind of access. */
+/** Returns what the definitions of the kinds say in `roles`. One rule for each group and kind of access. */
 function rulesOfKinds(role: GatheredRole): readonly PolicyRule[] {
   const names =
     (access: "read" | "write", subresources: readonly string[]) => (definitions: readonly ResourceDefinition[]) =>

@@ -20,7 +20,7 @@ export interface AuthorizationConfiguration {
 export interface AuthorizerConfiguration {
   readonly type: string;
   readonly name: string;
-  /** Set for the type Webhook only. */
+  /** `webhook` is set for the type Webhook only. */
   readonly webhook?: WebhookConfiguration;
 }
 

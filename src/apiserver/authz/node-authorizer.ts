@@ -11,7 +11,7 @@ import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
 
 /** Relations between nodes and objects. */
 export interface NodeRelations {
-  /** Whether a pod on the node refers to the object. */
+  /** Returns whether a pod on the node refers to the object. */
   refers(
     node: string,
     to: { readonly plural: ReferredPlural; readonly namespace: string; readonly name: string },

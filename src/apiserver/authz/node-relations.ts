@@ -16,7 +16,7 @@ import { podReferences, type PodReferences } from "./pod-references.ts";
 export interface NodeRelationsSource {
   readonly podDefinition: ResourceDefinition;
   readonly pods: ResourceCache;
-  /** Undefined where the cluster does not serve them. */
+  /** `claims` is undefined where the cluster does not serve them. */
   readonly claims: ResourceCache | undefined;
   readonly volumes: ResourceCache | undefined;
   readonly attachments: ResourceCache | undefined;

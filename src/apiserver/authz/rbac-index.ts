@@ -130,7 +130,7 @@ export class RbacIndex {
     this.#forget();
   }
 
-  /** Undefined when there is no such role. */
+  /** Returns undefined when there is no such role. */
   rulesOf(ref: { readonly kind: string; readonly namespace: string; readonly name: string }) {
     return this.#roles.get(`${ref.kind === "Role" ? ref.namespace : ""}/${ref.name}`);
   }

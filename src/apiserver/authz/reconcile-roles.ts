@@ -7,7 +7,7 @@ import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding, Subject } from
 import { autoUpdateAnnotation } from "./bootstrap-policy.ts";
 import { compactRules, missingRules } from "./rule-cover.ts";
 
-/** Undefined when nothing is missing. */
+/** Returns undefined when nothing is missing. */
 export function reconciledRole<T extends Role | ClusterRole>(present: T, wanted: T): T | undefined {
   if (isLeftAlone(present)) return undefined;
   const next: T = { ...present, metadata: mergedMetadata(present, wanted) };

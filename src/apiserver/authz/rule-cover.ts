@@ -73,6 +73,6 @@ export function ruleText(rule: PolicyRule): string {
   return `{${parts.flatMap(([name, list]) => (list?.length ? [`${name}:${quotedList(list)}`] : [])).join(", ")}}`;
 }
 
-/** `["a" "b"]` */
+/** Returns a text such as `["a" "b"]`. */
 export const quotedList = (list: readonly string[]): string =>
   `[${list.map((each) => JSON.stringify(each)).join(" ")}]`;

@@ -122,7 +122,7 @@ function kubernetesService({ clusterIp, advertise }: BootstrapOptions): Service 
   } as Service;
 }
 
-/** Those of the Service's IP family, without loopback addresses, which pods cannot reach. */
+/** Returns the addresses of the Service's IP family, without loopback addresses, which pods cannot reach. */
 function reachable({ advertise, clusterIp }: BootstrapOptions): readonly string[] {
   return advertise.addresses
     .filter((address) => !isLoopbackIp(address) && familyOf(address) === familyOf(clusterIp))

@@ -23,7 +23,7 @@ export class CachedObjects {
     return definition && this.#versions.storageOf(definition);
   }
 
-  /** Undefined where the kind is not served. */
+  /** Returns undefined where the kind is not served. */
   resource(of: ResourceName): ResourceCache | undefined {
     const definition = this.definition(of);
     return definition && this.#cache.resource(definition);

@@ -101,7 +101,7 @@ export class CacheEvent {
     return encoded;
   }
 
-  /** Called after dispatch, because the window keeps events and not their encodings. */
+  /** `forgetEncoded` is called after dispatch, because the window keeps events and not their encodings. */
   forgetEncoded(): void {
     this.#encoded = undefined;
   }

@@ -21,9 +21,11 @@ import { keyTrigger, nodeNameField, nodeNameOf, type Trigger } from "./field-ind
 export interface Selection {
   readonly definition: ResourceDefinition;
   readonly namespace: string;
-  /** Set if the selection can match one object only, such as a kubelet's watch of a Secret or `kubectl wait`. */
+  /**
+   * `key` is set if the selection can match one object only, such as a kubelet's watch of a Secret or `kubectl wait`.
+   */
   readonly key: string | undefined;
-  /** False if the selection has every object of the namespace. */
+  /** `isFiltered` is false if the selection has every object of the namespace. */
   readonly isFiltered: boolean;
   matches(entry: CacheEntry): boolean;
   readonly trigger: Trigger | undefined;
@@ -49,7 +51,7 @@ export interface SelectionRequest {
   readonly definition: ResourceDefinition;
   readonly versions: Versions;
   readonly namespace: string;
-  /** Set if the path names one object. */
+  /** `name` is set if the path names one object. */
   readonly name: string;
   readonly parameters: URLSearchParams;
 }

@@ -32,15 +32,15 @@ export interface WatchStreamOptions {
   readonly cache: Pick<ResourceCache, "add" | "remove">;
   readonly selection: Selection;
   readonly encoders: WatchEncoders;
-  /** Whether a bookmark marks the end of the initial events. */
+  /** `marksInitialEnd` says whether a bookmark marks the end of the initial events. */
   readonly marksInitialEnd: boolean;
   readonly wantsBookmarks: boolean;
   /** The revision of the cache when the watch begins. */
   readonly revision: number;
   readonly bufferBytesMax: number;
-  /** Called while the initial events are encoded. */
+  /** `pause` is called while the initial events are encoded. */
   readonly pause: Pause;
-  /** Called before large later events are sent. */
+  /** `pauseDelivery` is called before large later events are sent. */
   readonly pauseDelivery: Pause;
   readonly onClose: (why: "client" | "slow" | "ended") => void;
 }

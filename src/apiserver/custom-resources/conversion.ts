@@ -9,7 +9,7 @@ const timeoutMs = 30_000;
 /** A longer list is converted by several calls, one after the other. */
 const objectsMax = 500;
 
-/** Undefined for `strategy: None`, where only the apiVersion changes. */
+/** Returns undefined for `strategy: None`, where only the apiVersion changes. */
 export function converterOf(
   conversion: CustomResourceConversion | undefined,
   { world, webhooks }: { readonly world: World; readonly webhooks: WebhookClient },

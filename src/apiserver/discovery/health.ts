@@ -6,9 +6,9 @@ import type { WatchCache } from "../cache/watch-cache.ts";
 
 export interface HealthCheck {
   readonly name: string;
-  /** Whether `/livez` has the check, too. */
+  /** `livez` says whether `/livez` has the check, too. */
   readonly livez: boolean;
-  /** Undefined when healthy, else why not. */
+  /** Returns undefined when healthy, else why not. */
   check(): string | undefined | Promise<string | undefined>;
 }
 

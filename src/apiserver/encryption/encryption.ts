@@ -31,7 +31,7 @@ export interface EncryptionStatus {
   }[];
   /** Servers that do not store new values as this one does. */
   readonly differing: readonly string[];
-  /** Whether every value is stored as the settings demand. */
+  /** `isSettled` says whether every value is stored as the settings demand. */
   readonly isSettled: boolean;
   /** Keys in the store whose values cannot be decrypted: the first hundred. */
   readonly unreadable: readonly string[];
@@ -39,7 +39,7 @@ export interface EncryptionStatus {
   readonly progress: RewriteProgress | undefined;
 }
 
-/** Old keys are kept at least so long: a write that was encrypted before a change may still be on its way. */
+/** Old keys are kept at least this long: a write that was encrypted before a change may still be on its way. */
 const keepMsMin = 60 * 60_000;
 const retryMs = 5_000;
 
@@ -218,7 +218,7 @@ export class Encryption {
   }
 }
 
-/** Whether the name in a rule stands for Secrets, too. */
+/** Returns whether the name in a rule stands for Secrets, too. */
 const covers = (group: string, resource: string): boolean =>
   (group === "" && resource === "secrets") || (resource === "*" && (group === "" || group === "*"));
 

@@ -24,11 +24,11 @@ export interface ServerSteps {
   readonly offer: readonly { readonly key: string; readonly server: string; readonly to: string }[];
   /** Keys that this server deletes. */
   readonly drop: readonly string[];
-  /** Whether the record of this server is not what it has. */
+  /** `isRecordOld` says whether the record of this server is not what it has. */
   readonly isRecordOld: boolean;
 }
 
-/** What every server does. */
+/** Returns what every server does. */
 export function planServer({ records, servers, own }: ServerView): ServerSteps {
   const { ring, handovers } = records;
   const names = ring?.keys.map(({ name }) => name) ?? [];
@@ -84,7 +84,7 @@ export interface LeaderView extends ServerView {
   readonly keepMs: number;
 }
 
-/** What only the leader does: one step at a time. */
+/** Returns what only the leader does: one step at a time. */
 export function planLeader(view: LeaderView): LeaderStep {
   const { records, servers, own, nowMs, writeConfiguration, keepMs } = view;
   const { ring } = records;
@@ -112,13 +112,13 @@ export function planLeader(view: LeaderView): LeaderStep {
   return untilMs > nowMs ? { type: "wait", untilMs } : { type: "rewrite" };
 }
 
-/** Whether no server has the key: after a restore without keys, or when its only server was lost. */
+/** Returns whether no server has the key: after a restore without keys, or when its only server was lost. */
 function isLost({ records, servers, own }: ServerView, key: string): boolean {
   if (own.keys.includes(key)) return false;
   return servers.every((name) => name === own.name || records.servers.get(name)?.keys.includes(key) === false);
 }
 
-/** Those of keys that have arrived, and of servers that have left. */
+/** Returns the handovers of keys that have arrived, and of servers that have left. */
 function doneHandovers({ records, servers }: ServerView): readonly string[] {
   const awaited = new Set(
     servers.flatMap((server) => {

@@ -15,7 +15,7 @@ export const handoverId = (server: string, key: string): string => `${server}/${
 
 export interface RingRecord {
   readonly format: 1;
-  /** Oldest first. */
+  /** The oldest key is first. */
   readonly keys: readonly KeyRecord[];
   /** Encrypts new values. Absent until all servers have a key. */
   readonly writeKey?: string;
@@ -26,7 +26,7 @@ export interface RingRecord {
 }
 
 export interface KeyRecord {
-  /** Derived from the key, so that a wrong key is noticed. */
+  /** The name is derived from the key, so that a wrong key is noticed. */
   readonly name: string;
   readonly createdMs: number;
 }
@@ -53,7 +53,7 @@ export interface HandoverRecord {
   /** The public keys of both servers. */
   readonly from: string;
   readonly to: string;
-  /** Base64. */
+  /** The sealed key is in base64. */
   readonly sealed: string;
 }
 

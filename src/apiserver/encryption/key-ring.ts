@@ -80,7 +80,7 @@ const missing = (name: string): string =>
 
 const nameBytesMax = 64;
 
-/** Undefined for a damaged value. */
+/** Returns undefined for a damaged value. */
 function nameIn(value: Uint8Array): string | undefined {
   const end = value.indexOf(colon, prefix.length);
   if (end < 0 || end - prefix.length > nameBytesMax) return undefined;

@@ -18,7 +18,7 @@ export class ResourceTransformers {
   readonly #wildcards: readonly TransformerRule[];
   readonly #builtIn: ReadonlyMap<string, GroupResource>;
   readonly #byPrefix = new Map<string, readonly Transformer[] | undefined>();
-  /** Whether there are resources whose values must be encrypted. */
+  /** `#isStrict` says whether there are resources whose values must be encrypted. */
   readonly #isStrict: boolean;
 
   /** Decrypts values of every resource, so that no change of the rules makes its values unreadable. */
@@ -59,7 +59,7 @@ export class ResourceTransformers {
     return this.#rules.map(ofRule).join(" ");
   }
 
-  /** Whether a value can be returned as it is. Nearly all can, so this must be fast. */
+  /** Returns whether a value can be returned as it is. Nearly all can, so this must be fast. */
   isPlain(value: Uint8Array, key: string): boolean {
     if (value.length === 0) return true;
     return (
@@ -81,7 +81,7 @@ export class ResourceTransformers {
     throw failure;
   }
 
-  /** Whether new values of this key are encrypted in another way than this value. */
+  /** Returns whether new values of this key are encrypted in another way than this value. */
   isStale(value: Uint8Array, key: string): boolean {
     const [writer] = this.of(key) ?? [];
     if (writer === undefined || writer.prefix.length === 0) return isEncrypted(value);

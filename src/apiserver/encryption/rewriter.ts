@@ -21,7 +21,7 @@ export interface RewriteOptions {
   readonly storage: Storage;
   readonly transformers: () => ResourceTransformers;
   readonly leaderKey: LeaderKey;
-  /** Asked between slices. */
+  /** `isStopped` is asked between slices. */
   readonly isStopped: () => boolean;
   readonly onProgress: (progress: RewriteProgress) => void;
 }

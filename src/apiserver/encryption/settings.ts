@@ -17,7 +17,7 @@ import { identity, keyedTransformer, type Transformer } from "./transformer.ts";
 
 export interface ConfigurationFile {
   read(): Promise<string>;
-  /** Whether changes take effect without a restart. */
+  /** `reloads` says whether changes take effect without a restart. */
   readonly reloads: boolean;
 }
 

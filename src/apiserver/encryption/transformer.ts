@@ -10,7 +10,10 @@ export interface Transformer {
   encrypt(value: Uint8Array, key: string): Uint8Array;
   /** A promise when something must be fetched first. Throws or rejects with the reason if the value is unreadable. */
   decrypt(value: Uint8Array, key: string): Uint8Array | Promise<Uint8Array>;
-  /** Whether new values are encrypted in another way, so that this one should be written again. Damaged ones are stale. */
+  /**
+   * Returns whether new values are encrypted in another way, so that this one should be written again. Damaged ones are
+   * stale.
+   */
   isStale(value: Uint8Array): boolean;
 }
 

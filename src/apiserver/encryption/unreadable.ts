@@ -13,7 +13,7 @@ export function unreadableValue(error: unknown): Uint8Array {
 
 export const isUnreadable = (value: Uint8Array): boolean => value[0] === prefix[0] && startsWith(value, prefix);
 
-/** What a client gets that asks for the object. */
+/** Returns what a client gets that asks for the object. */
 export function unreadableError({ key, value }: { readonly key: string; readonly value: Uint8Array }): ApiError {
   const why = new TextDecoder().decode(value.subarray(prefix.length));
   return internalError(new Error(`unable to transform key ${JSON.stringify(key)}: ${why}`));

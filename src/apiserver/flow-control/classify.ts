@@ -6,7 +6,7 @@ import type { UserInfo } from "../types.ts";
 export interface FlowRequest {
   readonly user: UserInfo;
   readonly verb: string;
-  /** Undefined for paths that are not resources. */
+  /** `resource` is undefined for paths that are not resources. */
   readonly resource: { readonly group: string; readonly resource: string; readonly namespace: string } | undefined;
   readonly path: string;
 }
@@ -39,7 +39,7 @@ export class Classifier {
     this.#schemas = [...schemas].sort(byPrecedence);
   }
 
-  /** Undefined when nothing matches. */
+  /** Returns undefined when nothing matches. */
   classify(request: FlowRequest): Flow | undefined {
     for (const rules of this.#candidatesOf(request.user)) {
       if (!matches(rules, request)) continue;

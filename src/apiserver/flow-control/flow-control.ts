@@ -19,7 +19,7 @@ export interface FlowControlOptions {
   /** Requests that can execute at the same time, without exempt ones. */
   readonly totalSeats: number;
   readonly waitMaxMs: number;
-  /** Used for names that the API has no object for. */
+  /** These defaults are used for names that the API has no object for. */
   readonly defaults: {
     readonly schemas: readonly FlowSchema[];
     readonly levels: readonly PriorityLevelConfiguration[];
@@ -57,7 +57,7 @@ interface Waiter extends SeatRequest {
 interface Level {
   config: PriorityLevelConfiguration;
   seats: LevelSeats;
-  /** Undefined when requests without a free seat are refused. */
+  /** `queues` is undefined when requests without a free seat are refused. */
   queues: QueueSet<Waiter> | undefined;
   executing: number;
   /** How many requests of each client execute. */

@@ -21,7 +21,7 @@ export function sharesOf({ spec }: PriorityLevelConfiguration): number {
   return spec?.limited?.nominalConcurrencyShares ?? defaultShares;
 }
 
-/** Rounded up, so that every level with a share has a seat. */
+/** Shares are rounded up, so that every level with a share has a seat. */
 export function shareOut(
   level: PriorityLevelConfiguration,
   of: { readonly totalSeats: number; readonly totalShares: number },
@@ -33,7 +33,7 @@ export function shareOut(
   return { nominal, lendable, borrowableMax: percent === undefined ? Infinity : Math.round((nominal * percent) / 100) };
 }
 
-/** Whether one more request can start, on a seat of the level or a borrowed one. */
+/** Returns whether one more request can start, on a seat of the level or a borrowed one. */
 export function hasSeat(level: Usage, all: readonly Usage[]): boolean {
   if (level.executing < level.nominal) return true;
   if (level.executing - level.nominal >= level.borrowableMax) return false;

@@ -29,13 +29,13 @@ export async function checkNodeToken(
   );
 }
 
-/** Those of projected volumes. An empty one is that of the API server. */
+/** Returns the audiences of projected volumes. An empty one is that of the API server. */
 function audiencesOf({ spec }: Pod): ReadonlySet<string> {
   const sources = (spec?.volumes ?? []).flatMap(({ projected }) => projected?.sources ?? []);
   return new Set(sources.flatMap(({ serviceAccountToken: token }) => (token ? [token.audience ?? ""] : [])));
 }
 
-/** Those that drivers of volumes get for each pod. */
+/** Returns the audiences that drivers of volumes get for each pod. */
 function audiencesOfDrivers({ parts }: ResourceRequest, { spec }: Pod): ReadonlySet<string> {
   const hasDrivers = (spec?.volumes ?? []).some(
     (volume) => volume.csi ?? volume.ephemeral ?? volume.persistentVolumeClaim,

@@ -29,7 +29,7 @@ import type { EventLoop } from "../event-loop.ts";
 export interface ServerParts {
   readonly world: World;
   readonly storage: Storage;
-  /** Undefined if this server keeps no history. */
+  /** `history` is undefined if this server keeps no history. */
   readonly history: History | undefined;
   readonly limits: Limits;
   readonly versions: Versions;
@@ -55,6 +55,6 @@ export interface ServerParts {
   readonly eventLoop: EventLoop;
   readonly offloader: Offloader;
   readonly disruptionBudgets: DisruptionBudgets;
-  /** Undefined if it is switched off. */
+  /** `templateCache` is undefined if it is switched off. */
   readonly templateCache: TemplateCache | undefined;
 }

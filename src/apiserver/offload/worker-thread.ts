@@ -47,7 +47,7 @@ interface PendingTask extends PromiseWithResolvers<unknown> {
 }
 
 interface RunningThread extends Thread<WorkerFunctions> {
-  /** Undefined until the thread has loaded its code. */
+  /** `procPath` is undefined until the thread has loaded its code. */
   procPath?: string;
 }
 
@@ -110,7 +110,7 @@ class WorkerThread implements TaskRunner {
     return thread;
   }
 
-  /** False if `thread` was stopped. The task has then been rejected, or submitted to a new thread. */
+  /** Returns false if `thread` was stopped. The task has then been rejected, or submitted to a new thread. */
   #finish(thread: RunningThread, task: PendingTask): boolean {
     const state = this.#state;
     if (state.type !== "busy" || state.thread !== thread) return false;

@@ -37,7 +37,7 @@ const unknownAuthority: ReadonlySet<string> = new Set([
   "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
 ]);
 
-/** Whether nothing was sent, so that another address can be tried. */
+/** Returns whether nothing was sent, so that another address can be tried. */
 export function neverConnected(error: unknown): boolean {
   return ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"].includes(String((error as { readonly code?: unknown }).code));
 }

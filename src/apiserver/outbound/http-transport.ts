@@ -15,7 +15,7 @@ import type { Target } from "./target.ts";
 import { requestUpgrade } from "./http-upgrade.ts";
 
 export interface OutboundRequest {
-  /** `host:port` */
+  /** The form is `host:port`. */
   readonly address: string;
   readonly target: Target;
   /** The query begins with its `?`, or is empty. */
@@ -32,7 +32,7 @@ export interface OutboundRequest {
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
 export interface Trust {
-  /** Trusted authorities, PEM in base64. Default: those of the system. */
+  /** The trusted authorities, as PEM in base64. The default is those of the system. */
   readonly caBundle?: string | undefined;
   /** Accepts every certificate. */
   readonly isInsecure?: boolean | undefined;
@@ -40,7 +40,7 @@ export interface Trust {
   readonly client?: ClientCertificate | undefined;
 }
 
-/** PEM. */
+/** The certificate and the key are PEM. */
 export interface ClientCertificate {
   readonly cert: string;
   readonly key: string;

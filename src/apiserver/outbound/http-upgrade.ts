@@ -21,7 +21,7 @@ export interface UpgradeTarget {
 }
 
 export interface UpgradeTls {
-  /** PEM. */
+  /** The certificates are PEM. */
   readonly ca: string | string[];
   readonly cert?: string;
   readonly key?: string;

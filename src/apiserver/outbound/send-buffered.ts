@@ -7,7 +7,7 @@ export interface BufferedRequest extends Omit<OutboundRequest, "address" | "sign
   /** `host:port`; all are equivalent. Throws an Error when there is none. */
   readonly addresses: () => readonly string[];
   readonly timeoutMs: number;
-  /** Aborted when the caller does not wait any longer. */
+  /** The signal is aborted when the caller does not wait any longer. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -55,7 +55,7 @@ export function addressesOf({ url, service }: ClientConfig, backends: Backends):
   return [`${hostname}:${port || servicePortDefault}`];
 }
 
-/** What a request to a URL needs, without any Service. */
+/** Returns what a request to a URL needs, without any Service. */
 export function atUrl(url: string) {
   const { hostname, port, search } = new URL(url);
   const address = `${hostname}:${port || servicePortDefault}`;

@@ -7,10 +7,10 @@ import type { Transport } from "./http-transport.ts";
 
 export interface WebhookCall {
   readonly clientConfig: ClientConfig;
-  /** Sent as JSON. */
+  /** The body is sent as JSON. */
   readonly body: unknown;
   readonly timeoutMs: number;
-  /** Aborted when the caller does not wait any longer. */
+  /** The signal is aborted when the caller does not wait any longer. */
   readonly signal?: AbortSignal;
 }
 

@@ -38,7 +38,7 @@ export function withoutOwners<T extends { readonly metadata?: DeepReadonly<KubeO
   return { ...object, metadata };
 }
 
-/** Equal but for times in managedFields: such a change is not written. */
+/** Returns true if the objects are equal but for times in managedFields. Such a change is not written. */
 export function isUnchanged(next: KubeObject, old: KubeObject): boolean {
   const after = next.metadata.managedFields;
   const before = old.metadata.managedFields;

@@ -83,7 +83,7 @@ export interface Deletion {
   readonly check?: (current: KubeObject) => Promise<void>;
   /** Changes the object together with its deletion. */
   readonly prepare?: (next: KubeObject) => void;
-  /** What another object adds to the transaction. Asked for each attempt, about the object as it is then. */
+  /** Returns what another object adds to the transaction. Asked for each attempt, about the object as it is then. */
   readonly reserve?: (current: KubeObject) => ReturnType<Reserve>;
 }
 
@@ -149,7 +149,7 @@ export class ObjectStore {
     return this.#versions.decode(definition, stored);
   }
 
-  /** Undefined when the name is taken. */
+  /** Resolves with undefined when the name is taken. */
   async insert(
     definition: ResourceDefinition,
     object: KubeObject,
@@ -204,7 +204,7 @@ export class ObjectStore {
     });
   }
 
-  /** Undefined after a conflict. */
+  /** Resolves with undefined after a conflict. */
   async #tryReplace(
     definition: ResourceDefinition,
     key: ObjectKey,
@@ -218,7 +218,7 @@ export class ObjectStore {
     return this.#writeReplacement(definition, { next, old: current as KubeObject, found, write });
   }
 
-  /** Undefined after a conflict. */
+  /** Resolves with undefined after a conflict. */
   async #writeReplacement(definition: ResourceDefinition, of: Replacement): Promise<StoredObject | undefined> {
     const { next, old, found, write, reserve } = of;
     if (this.#isFinalized(definition, next)) return this.#delete(definition, of);
@@ -290,7 +290,7 @@ export class ObjectStore {
     return this.#lifecycle(definition)?.isHeld?.(object) ?? false;
   }
 
-  /** Whether an update has removed the last finalizer of an object that is being deleted. */
+  /** Returns whether an update has removed the last finalizer of an object that is being deleted. */
   #isFinalized(definition: ResourceDefinition, object: KubeObject): boolean {
     const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = object.metadata;
     return (

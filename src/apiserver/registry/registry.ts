@@ -59,7 +59,7 @@ export interface WriteRequest extends StoreWrite {
   readonly user: UserInfo;
   readonly subresource: string;
   readonly warn: (text: string) => void;
-  /** Undefined for writes by the server itself. */
+  /** `client` is undefined for writes by the server itself. */
   readonly client: ClientRequest | undefined;
   /** The size of the body. */
   readonly size: { readonly bytes: number };
@@ -122,7 +122,7 @@ export class Registry extends ObjectStore {
     }
   }
 
-  /** Undefined when the name is taken. */
+  /** Resolves with undefined when the name is taken. */
   async #createNamed(
     definition: ResourceDefinition,
     object: KubeObject,

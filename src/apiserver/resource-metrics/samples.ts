@@ -8,7 +8,7 @@ interface Use {
 }
 
 export interface Sample {
-  /** Undefined if the kubelet could not measure. */
+  /** `node` is undefined if the kubelet could not measure. */
   readonly node: Use | undefined;
   /** The outer key is `podKey` (namespace and pod), and the inner key is the name of the container. */
   readonly pods: ReadonlyMap<string, ReadonlyMap<string, ContainerUse>>;

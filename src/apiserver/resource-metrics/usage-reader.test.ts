@@ -22,7 +22,7 @@ function reading() {
       );
     },
   });
-  /** What the client gets after this time, and how often kubelets were asked. */
+  /** Resolves with what the client gets after this time, and how often kubelets were asked. */
   const ask = async (names: readonly string[], waitMs: number) => {
     asked.length = 0;
     const answer = reader.of(names);

@@ -12,7 +12,7 @@ export interface UsageReaderOptions {
   readonly read: (nodeName: string, signal: AbortSignal) => Promise<string>;
 }
 
-/** So long an answer is given again. */
+/** An answer is reused for this long. */
 const freshMs = 5_000;
 /** An older sample says nothing about what is used now. */
 const oldMs = 2 * 60_000;

@@ -133,7 +133,7 @@ export interface ReplicaStatus {
   readonly clusterId: string;
   readonly memberId: string;
   readonly term: number;
-  /** Empty when no leader is known. */
+  /** `leader` is empty when no leader is known. */
   readonly leader: string;
   /** See MemberStatus. */
   readonly isRecovering: boolean;

@@ -11,7 +11,10 @@ const discardPort = 9;
 /** Linux sends about one ICMP error a second to each address. */
 const repeatMs = 600;
 
-/** Whether an IP packet of this size arrives. The proof is the ICMP error "port unreachable" of the other kernel. */
+/**
+ * Resolves with whether an IP packet of this size arrives. The proof is the ICMP error "port unreachable" of the other
+ * kernel.
+ */
 export function isPacketDelivered(address: string, packetBytes: number): Promise<boolean> {
   const family = familyOf(address);
   const { promise, resolve } = Promise.withResolvers<boolean>();

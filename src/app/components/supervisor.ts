@@ -82,7 +82,7 @@ export class Supervisor {
     if (this.#hasStarted && this.#state.type !== "running") await this.#attempt.promise;
   }
 
-  /** Never rejects. */
+  /** The promise never rejects. */
   async stop(): Promise<void> {
     const isStarting = this.#state.type === "starting";
     this.#stopping.abort();

@@ -83,7 +83,7 @@ export function listenAddresses(config: NodeConfig, { advertise }: Addresses): r
   return isIncluded ? [bind] : [...new Set([bind, advertise])];
 }
 
-/** Undefined when the node listens on all addresses. */
+/** Returns undefined when the node listens on all addresses. */
 const singleBind = ({ bind }: NodeConfig): string | undefined =>
   bind === undefined || bind === anyAddress[familyOf(bind)] ? undefined : bind;
 

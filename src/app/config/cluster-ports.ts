@@ -9,7 +9,10 @@ export function clusterPorts({ apiPort, kubeletPort, peerPort, etcdListen }: Nod
 /** The port is reserved also while no SSH server runs, because one may be starting. */
 const sshPort = 22;
 
-/** What the nodes use a port for. Gateways share those for `HTTP` and `HTTPS` with Ingresses, and get no other one. */
+/**
+ * Returns what the nodes use a port for. Gateways share those for `HTTP` and `HTTPS` with Ingresses, and get no other
+ * one.
+ */
 export function portUser(config: NodeConfig, port: number): string | undefined {
   const { httpPort, httpsPort, nodePorts } = config;
   if (port === httpPort) return "HTTP";

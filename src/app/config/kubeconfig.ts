@@ -8,7 +8,7 @@ import { ConfigError } from "./config-error.ts";
 
 export interface KubeconfigOptions {
   readonly server: string;
-  /** PEM. */
+  /** The certificates are PEM. */
   readonly ca: string;
   readonly client: KeyPair;
   readonly user: string;

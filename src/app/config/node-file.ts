@@ -18,7 +18,7 @@ export interface NodeFile {
   readonly apiPort: number;
   /** Commands print addresses with this port of the HTTP proxy. The default is 443. */
   readonly httpsPort?: number | undefined;
-  /** Whether the node makes network devices and rules on its machine. */
+  /** `dataplane` says whether the node makes network devices and rules on its machine. */
   readonly dataplane: boolean;
   readonly server: string;
   /** The folder of container logs. Absent until the first start after a restore. */
@@ -41,7 +41,7 @@ export interface NodeFileCluster {
   readonly isFounder: boolean;
   /** The cluster was made from a backup, so the first range of pod addresses may belong to another node. */
   readonly isRestored?: true;
-  /** Equal on all nodes of the cluster. */
+  /** The settings are equal on all nodes of the cluster. */
   readonly settings: ClusterSettings;
   /** The last known list of servers. */
   readonly servers: readonly ServerAddress[];
@@ -51,7 +51,7 @@ export interface NodeFileCluster {
   readonly hasLeft?: true;
 }
 
-/** Undefined on the first start. */
+/** Returns undefined on the first start. */
 export function readNodeFile(path: string): NodeFile | undefined {
   let text: string;
   try {
@@ -126,7 +126,7 @@ function checkCluster(path: string, { cluster }: NodeFile): void {
   }
 }
 
-/** Undefined on machines without an id. */
+/** Returns undefined on machines without an id. */
 export function readMachineId(): string | undefined {
   try {
     const id = readFileSync("/etc/machine-id", "utf8").trim();

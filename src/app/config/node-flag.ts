@@ -5,7 +5,10 @@ export interface NodeFlag {
   readonly description: string;
   /** Left out of `--help`. */
   readonly isRare?: true;
-  /** Used when neither the command line nor the file has a value. A function gets the text of other flags by name. */
+  /**
+   * The default is used when neither the command line nor the file has a value. A function gets the text of other flags
+   * by name.
+   */
   readonly default?: string | ((textOf: (flag: string) => string) => string);
   /** The only values that are allowed; completion offers them. */
   readonly choices?: readonly string[];

@@ -118,7 +118,7 @@ export const portRange: Read<{ readonly first: number; readonly last: number }> 
   return range;
 };
 
-/** Milliseconds. */
+/** The result is in milliseconds. */
 export function duration(minMs: number, maxMs = Infinity): Read<number> {
   return (value, flag) => {
     const ms = parseDuration(value);

@@ -1,6 +1,6 @@
 import { kubernetesRelease, kubernetesTag } from "#api/index.ts";
 
-/** Set by scripts/build.ts; undefined when the program runs from its source. */
+/** scripts/build.ts sets the version. It is undefined when the program runs from its source. */
 declare const KUBUN_VERSION: string | undefined;
 declare const KUBUN_COMMIT: string | undefined;
 

@@ -30,7 +30,7 @@ export interface InstallRequest {
 export interface Installation {
   readonly config: NodeConfig;
   readonly program: string;
-  /** Absent unless the node has yet to join. */
+  /** `joining` is absent unless the node has yet to join. */
   readonly joining: { readonly peer: string; readonly token: string } | undefined;
   readonly isNewNode: boolean;
   /** The text of each file, by its path. */

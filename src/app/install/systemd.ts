@@ -14,7 +14,7 @@ export async function systemctl(...words: readonly string[]): Promise<void> {
 export const isServiceActive = async (): Promise<boolean> =>
   (await run(["systemctl", "is-active", "--quiet", unitName])).code === 0;
 
-/** What the service has printed since `sinceMs`, a time of the wall clock. */
+/** Resolves with what the service has printed since `sinceMs`, a time of the wall clock. */
 export async function readJournal(sinceMs: number): Promise<string> {
   const since = `--since=@${Math.floor(sinceMs / 1000)}`;
   await run(["journalctl", "--sync"]);

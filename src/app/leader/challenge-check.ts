@@ -13,7 +13,7 @@ export type IngressPorts = Pick<NodeConfig, "httpPort" | "httpsPort">;
 const answerMsMax = 2_000;
 const responseBytesMax = 4_096;
 
-/** Never rejects. */
+/** The promise never rejects. */
 export async function isAnswered(ports: IngressPorts, address: string, question: ChallengeQuestion): Promise<boolean> {
   const { type, host, token, thumbprint } = question;
   const proof = `${token}.${thumbprint}`;

@@ -23,7 +23,7 @@ import { createNetwork } from "../subprocesses/kubelet/runtime.ts";
 export interface ResetOptions {
   readonly dataDirectory: string;
   readonly keepData: boolean;
-  /** Called when a step begins. */
+  /** `onStep` is called when a step begins. */
   readonly onStep?: (what: string) => void;
 }
 

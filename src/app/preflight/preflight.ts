@@ -198,12 +198,12 @@ export function checkPort({ address, port, flag, needs }: PortCheck): void {
   }
 }
 
-/** Whether the node makes devices, rules or a DNS address on its machine. */
+/** Returns whether the node makes devices, rules or a DNS address on its machine. */
 export function usesDataplane(config: NodeConfig): boolean {
   return config.runtime !== "simulated" || !config.disabled.has("proxy");
 }
 
-/** Not with an external etcd. */
+/** A node with an external etcd does not serve the etcd API. */
 export function servesEtcd(config: NodeConfig): boolean {
   return config.datastore === undefined && !config.disabled.has("etcd");
 }

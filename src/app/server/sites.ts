@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { builtPath } from "#lib/base/io.ts";
 import { openSite, type ServeSite } from "#lib/sites/io.ts";
 
-/** Empty if the program runs from its source and nothing was built. */
+/** The result is empty if the program runs from its source and nothing was built. */
 export function builtSites(): ReadonlyMap<string, ServeSite> {
   const folder = builtPath("sites");
   const list = join(folder, "names.json");

@@ -12,7 +12,7 @@ export type ApiAccess =
       readonly type: "https";
       readonly server: string;
       readonly serverName: string;
-      /** PEM. */
+      /** The certificates are PEM. */
       readonly ca: string;
       readonly cert: string;
       readonly key: string;

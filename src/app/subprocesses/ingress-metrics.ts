@@ -11,7 +11,7 @@ export function serveIngressMetrics(socket: string, format: () => string): Runni
   return { stop: () => server.stop(true) };
 }
 
-/** Empty while the proxy does not run or does not answer. */
+/** The result is empty while the proxy does not run or does not answer. */
 export function readIngressMetrics(socket: string): Promise<string> {
   return fetch("http://ingress/", { unix: socket, keepalive: false, signal: AbortSignal.timeout(answerMsMax) })
     .then((response) => response.text())

@@ -120,7 +120,7 @@ function closeConnections(upstream: Upstream): void {
   for (const socket of upstream.sockets) socket.destroy();
 }
 
-/** Undefined when the server does not answer in time. */
+/** Resolves with undefined when the server does not answer in time. */
 function dial({ address, port }: ServerAddress): Promise<Socket | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port, allowHalfOpen: true });

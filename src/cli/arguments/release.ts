@@ -44,7 +44,7 @@ export async function readRelease(release: string, options: ReleaseOptions): Pro
   throw new UsageError(`${base}/${sumsName} lists no agent-linux-${[...(architectures ?? ["amd64"])].join(" or -")}`);
 }
 
-/** Undefined if `base` is no release folder. */
+/** Resolves with undefined if `base` is no release folder. */
 async function readSums(base: string, signal: AbortSignal): Promise<{ text: string; isSecure: boolean } | undefined> {
   const source = `${base}/${sumsName}`;
   if (!isUrl(base)) {

@@ -32,7 +32,7 @@ export interface ChangeRequest {
   readonly options: ChangeOptions;
   /** The default of --field-manager. */
   readonly manager: string;
-  /** Called again if another writer was faster. */
+  /** `decide` is called again if another writer was faster. */
   readonly decide: (object: KubeObject) => Change;
 }
 

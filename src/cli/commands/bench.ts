@@ -32,7 +32,7 @@ export interface BenchOptions {
   /** The directory of the store during the run. The speed of its disk is part of the result. */
   readonly dir?: string;
   readonly members?: string;
-  /** False with `--no-batches`. */
+  /** `batches` is false with `--no-batches`. */
   readonly batches: boolean;
   readonly file?: string;
   readonly chart?: string;

@@ -81,11 +81,10 @@ interface AuthorityView {
   readonly name: string;
   readonly fingerprint: string;
   readonly isSigning: boolean;
-  /** Empty for the key of ServiceAccount tokens, which has no end. */
+  /** `ends` is empty for the key of ServiceAccount tokens, which has no end. */
   readonly ends: string;
 }
 
-/** Pure. */
 export function viewOf({ nodes, replacements, warnings }: CertificateList, nowMs: number): CertificatesView {
   const time = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
   return {

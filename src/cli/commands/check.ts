@@ -51,7 +51,7 @@ function hasCluster({ kubeconfig, context, dataDir }: CheckOptions, dataDirector
   return Boolean(isNamed) || existsSync(dataPaths(dataDirectory).kubeconfig);
 }
 
-/** What an existing node has recorded is the default of the flags. */
+/** The values that an existing node has recorded are the defaults of the flags. */
 async function ofMachine(options: CheckOptions) {
   const {
     machine: _,

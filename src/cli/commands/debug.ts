@@ -23,7 +23,7 @@ export interface DebugOptions extends ConnectionOptions, DebugFlags {
 
 interface Started {
   readonly pod: Pod;
-  /** Absent if a copy has only other images. */
+  /** `container` is absent if a copy has only other images. */
   readonly container?: string;
 }
 

@@ -19,7 +19,7 @@ import { readToken } from "./up.ts";
 export type InstallOptions = NodeSettings & {
   readonly join?: string;
   readonly binDir?: string;
-  /** False with `--no-check`. */
+  /** `check` is false with `--no-check`. */
   readonly check: boolean;
 };
 

@@ -11,7 +11,7 @@ import { withProgress } from "../terminal/progress.ts";
 interface NodeRow {
   readonly pool: string;
   readonly node: string;
-  /** Empty for a node that does not exist yet. */
+  /** `state` is empty for a node that does not exist yet. */
   readonly state: string;
   readonly next: string;
   readonly why: string;

@@ -197,7 +197,7 @@ export function findRevision(revisions: readonly Revision[], present: number, wa
   );
 }
 
-/** Oldest first. */
+/** The oldest revision is first. */
 async function listRevisions(client: Client, deployment: Deployment): Promise<readonly Revision[]> {
   const { namespace = "", uid } = deployment.metadata;
   const { items } = await client.list(replicaSets, { namespace });

@@ -29,7 +29,7 @@ export interface NodeStatus {
   readonly nodeName: string;
   readonly runtime: string;
   readonly server: string;
-  /** Absent if no agent runs on the data directory, or this user may not use its admin socket. */
+  /** `agent` is absent if no agent runs on the data directory, or this user may not use its admin socket. */
   readonly agent?: AgentStatus;
   /** Only servers have a replica of the store. Its status is available without a quorum. */
   readonly replica?: ReplicaStatus;
@@ -63,7 +63,7 @@ export interface PodLine {
 
 export interface Status {
   readonly healthy: boolean;
-  /** Absent if this machine has no node, or --kubeconfig names another cluster. */
+  /** `node` is absent if this machine has no node, or --kubeconfig names another cluster. */
   readonly node?: NodeStatus;
   readonly cluster?: ClusterStatus;
   /** The reason if `cluster` is absent. */

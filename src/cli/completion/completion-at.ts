@@ -66,7 +66,7 @@ class CommandLine {
   readonly #values = new Map<string, string>();
   /** The option whose value comes next. */
   pending: Option | undefined;
-  /** True after `--`. The words that follow are no flags. */
+  /** `ended` is true after `--`. The words that follow are no flags. */
   ended = false;
 
   constructor(program: Command) {

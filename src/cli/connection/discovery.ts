@@ -106,7 +106,7 @@ export function resourceName(entry: DiscoveredResource): string {
   return entry.group === "" ? entry.plural : `${entry.plural}.${entry.group}`;
 }
 
-/** `pod`, `deployment.apps` */
+/** Returns a name such as `pod` or `deployment.apps`. */
 export function singularName(entry: DiscoveredResource): string {
   return entry.group === "" ? entry.singular : `${entry.singular}.${entry.group}`;
 }

@@ -58,7 +58,7 @@ function runningNodes(): readonly string[] {
   );
 }
 
-/** True if no other user can have written or replaced the directory. */
+/** Returns true if no other user can have written or replaced the directory. */
 export function isOwn(directory: string): boolean {
   const owners = [0, process.getuid?.(), Number(process.env["SUDO_UID"])];
   const writableByOthers = 0o022;

@@ -26,7 +26,7 @@ export interface ConnectionOptions {
 export interface Session {
   readonly client: Client;
   readonly namespace: string;
-  /** `https://host:port` */
+  /** The form is `https://host:port`. */
   readonly server: string;
   readonly kubeconfig: string;
   readonly credentials: HttpsTransportOptions;

@@ -11,7 +11,7 @@ import { formatHead, sendUpgrade } from "#lib/http/http1/index.ts";
 import { acceptKeyOf, createWebSocket } from "#lib/websocket/index.ts";
 
 export interface WebSocketOptions {
-  /** `https://host:port/path?query` */
+  /** The form is `https://host:port/path?query`. */
   readonly url: string;
   readonly protocol: string;
   readonly credentials: HttpsTransportOptions;

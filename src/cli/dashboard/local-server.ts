@@ -17,7 +17,7 @@ export interface LocalServerOptions {
   readonly credentials: HttpsTransportOptions;
   /** With 0, the kernel chooses a free port. */
   readonly port: number;
-  /** Called when a link is used for the second time. */
+  /** `onReuse` is called when a link is used for the second time. */
   readonly onReuse: () => void;
 }
 

@@ -46,7 +46,7 @@ export class SignIns {
     return { type: "signedIn", secret };
   }
 
-  /** Undefined if no browser has this secret. Otherwise a signal that aborts when it is signed out. */
+  /** Returns undefined if no browser has this secret. Otherwise a signal that aborts when it is signed out. */
   admit(secret: string): AbortSignal | undefined {
     return this.#browsers.get(this.#options.hash(secret))?.signal;
   }

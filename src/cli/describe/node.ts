@@ -49,7 +49,7 @@ function resourceTable(node: Node, pods: readonly Pod[]): Value {
   return { type: "table", head: ["RESOURCE", "CAPACITY", "ALLOCATABLE", "REQUESTED"], rows };
 }
 
-/** `250m (12%)` */
+/** Returns a text such as `250m (12%)`. */
 function share(asked: Quantity, available: Quantity): string {
   const whole = quantityMilliValue(available);
   if (whole === 0n) return formatQuantity(asked);

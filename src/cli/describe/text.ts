@@ -6,11 +6,11 @@ import { formatTable } from "../output/table.ts";
 export type Line = readonly [name: string, value: Value | undefined];
 
 export type Value =
-  /** Printed on the same line as the name. */
+  /** A string is printed on the same line as the name. */
   | string
   /** One line each, the first on the same line as the name. An empty list is printed as `<none>`. */
   | readonly string[]
-  /** Printed below the name, indented. */
+  /** A block is printed below the name, indented. */
   | Block;
 
 export type Block =

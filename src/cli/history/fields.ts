@@ -7,7 +7,7 @@ import type { ManagedFieldsEntry } from "#api/types/meta.v1.ts";
 export interface Version {
   readonly revision: string;
   readonly time: string;
-  /** Absent if the object was deleted. */
+  /** `object` is absent if the object was deleted. */
   readonly object?: KubeObject;
 }
 

@@ -33,7 +33,7 @@ function shown(object: KubeObject, { showManagedFields = false }: ObjectOptions)
   return { ...object, metadata };
 }
 
-/** `pod/x`, `deployment.apps/web` */
+/** Returns a name such as `pod/x` or `deployment.apps/web`. */
 export function nameOf(object: KubeObject): string {
   const [group] = object.apiVersion?.includes("/") ? object.apiVersion.split("/") : [""];
   return `${(object.kind ?? "").toLowerCase()}${group ? `.${group}` : ""}/${object.metadata.name ?? ""}`;

@@ -4,7 +4,7 @@ import { oneLine } from "./text.ts";
 export interface TableOptions {
   /** The default is true. */
   readonly showHead?: boolean;
-  /** Printed before every line. */
+  /** The indent is printed before every line. */
   readonly indent?: string;
 }
 

@@ -8,7 +8,7 @@ import { UsageError } from "../errors.ts";
 export type ReportExit = (code: number) => void;
 
 export class AgentCommand extends Command {
-  /** Called with the exit code, if the action of the command returns one. */
+  /** `reportExit` is called with the exit code, if the action of the command returns one. */
   reportExit: ReportExit = () => undefined;
 
   override createCommand(name?: string): AgentCommand {

@@ -1,4 +1,4 @@
-/** Join tokens. */
+/** These handlers serve the requests about join tokens. */
 import { badRequest } from "#api/index.ts";
 import { fingerprintOf, sha256Hex } from "#lib/pki/index.ts";
 import {
@@ -17,7 +17,7 @@ export interface TokenInfo {
   readonly id: string;
   readonly role: TokenRecord["role"];
   readonly created: string;
-  /** Empty when the token does not expire. */
+  /** `expires` is empty when the token does not expire. */
   readonly expires: string;
   readonly isExpired: boolean;
   readonly description: string;

@@ -13,7 +13,7 @@ const problemLengthMax = 1_000;
 /** Further ones are no dates for JavaScript. */
 const timeMsMax = 8.64e15;
 
-/** Undefined if the report has another form. Fields that are not known here are left out. */
+/** Returns undefined if the report has another form. Fields that are not known here are left out. */
 export function parseReport(node: string, report: Unknown<NodeCertificates>): NodeCertificates | undefined {
   const known = parseList(report.authorities, parseAuthority);
   const certificates = parseList(report.certificates, parseCertificate);

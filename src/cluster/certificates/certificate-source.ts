@@ -3,7 +3,7 @@ import { clusterPaths, type PublicAuthorities, type Renewal, type RenewalRequest
 import { followRotations } from "./rotation-proofs.ts";
 
 export interface CertificateSource {
-  /** Not authenticated: trust only what `followRotations` finds in it. */
+  /** The answer is not authenticated, so a caller trusts only what `followRotations` finds in it. */
   authorities(): Promise<PublicAuthorities>;
   /** `trusted`: certificates of `ca`, PEM. Their successors are trusted, too. */
   renew(request: RenewalRequest, trusted: string): Promise<Renewal>;

@@ -17,7 +17,7 @@ export interface ServerIdentity {
   readonly storage: Storage;
   readonly nodeName: string;
   readonly folder: PkiFolder;
-  /** PEM. */
+  /** The key is PEM. */
   readonly nodeKey: string;
   /** Asks the server at a URL. */
   readonly sourceAt: (url: string) => CertificateSource;

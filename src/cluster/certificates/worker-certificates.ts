@@ -56,7 +56,7 @@ export function removeWorkerKeys(folder: PkiFolder): void {
   }
 }
 
-/** Whether a file in the folder `pki` is a private key of a worker. */
+/** Returns whether a file in the folder `pki` is a private key of a worker. */
 export const isWorkerKey = (file: string): boolean => workerCertificates.some((name) => file === `${name}.key`);
 
 export function readWorkerPair(folder: PkiFolder, name: string): KeyPair {
@@ -131,7 +131,7 @@ function report({ log }: Pick<World, "log">, problem: string): { readonly proble
   return { problem };
 }
 
-/** Whether a worker with these files trusts the present authorities and has certificates of them. */
+/** Returns whether a worker with these files trusts the present authorities and has certificates of them. */
 function usesAuthorities(read: (file: string) => string, { authorities }: PublicAuthorities): boolean {
   const idsOf = (trusted: string): string => splitPem(trusted).map(fingerprintOf).toSorted().join();
   return Object.entries(authorities).every(([name, { trusted, signing }]) => {

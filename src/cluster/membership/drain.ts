@@ -45,7 +45,10 @@ export async function deletePodsOf(client: Client, nodeName: string): Promise<vo
   await Promise.all(items.map(remove));
 }
 
-/** Not the pods of DaemonSets, which would be created again, nor static pods, nor pods that have ended. */
+/**
+ * Returns false for the pods of DaemonSets, which would be created again, for static pods, and for pods that have
+ * ended.
+ */
 function isEvictable({ metadata, status }: Pod): boolean {
   if (status?.phase === "Succeeded" || status?.phase === "Failed") return false;
   if (metadata.annotations?.["kubernetes.io/config.mirror"]) return false;

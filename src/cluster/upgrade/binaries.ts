@@ -25,7 +25,9 @@ export const readPiece = (path: string, offset: number): Promise<Uint8Array<Arra
     .slice(offset, offset + pieceBytes)
     .bytes();
 
-/** How much of the file `path` has arrived. It has this name only when it is complete and its checksum is right. */
+/**
+ * Says how much of the file `path` has arrived. It has this name only when it is complete and its checksum is right.
+ */
 export const receivedBytes = (path: string): number =>
   statSync(existsSync(path) ? path : `${path}.part`, { throwIfNoEntry: false })?.size ?? 0;
 
@@ -66,7 +68,7 @@ async function sync(path: string): Promise<void> {
 /** The key is `e_machine` of the ELF header. */
 const machines: Readonly<Record<number, string>> = { 62: "amd64", 183: "arm64" };
 
-/** Undefined if the file is no Linux program for a processor that kubun supports. */
+/** Resolves with undefined if the file is no Linux program for a processor that kubun supports. */
 export async function architectureOfFile(path: string): Promise<string | undefined> {
   const header = Buffer.from(await Bun.file(path).slice(0, 20).arrayBuffer());
   const isElf = header.length === 20 && header.toString("latin1", 0, 4) === "\x7fELF";

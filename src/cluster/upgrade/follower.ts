@@ -184,7 +184,7 @@ export class Follower {
     return existsSync(path);
   }
 
-  /** Undefined if the server does not answer, or does not have the program. */
+  /** Resolves with undefined if the server does not answer, or does not have the program. */
   async #fetchPiece(server: Client, { sha256 }: Binary, offset: number): Promise<Uint8Array | undefined> {
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(pieceMsMax)]);
     const init = { signal, headers: { "Accept-Encoding": "identity" } };

@@ -9,7 +9,7 @@ export interface UpgradeNode {
   readonly report?: NodeReport | undefined;
 }
 
-/** An upgrade that makes no progress for so long ends, so that it does not go on days later. */
+/** An upgrade that makes no progress for this long ends, so that it does not go on days later. */
 export const waitMsMax = 10 * 60_000;
 /** The time for a node to notice an instruction, and to stop. */
 export const noticeMs = 60_000;
@@ -135,7 +135,10 @@ export function namesOf(nodes: readonly { readonly name: string }[]): string {
   return first.join(", ") + (nodes.length > first.length ? ` and ${nodes.length - first.length} more` : "");
 }
 
-/** Undefined for a node that is left out. In large clusters nodes ask less often: about 200 requests a second in all. */
+/**
+ * Returns undefined for a node that is left out. In large clusters nodes ask less often: about 200 requests a second in
+ * all.
+ */
 export function instructionFor(upgrade: Upgrade, name: string, nodeCount: number): Instruction | undefined {
   const { id, binaries, step, without } = upgrade;
   if (without.includes(name)) return undefined;
@@ -147,7 +150,7 @@ export function instructionFor(upgrade: Upgrade, name: string, nodeCount: number
 /** `keep` and `reject` end a trial. */
 export type NodeAction = "wait" | "prepare" | "try" | "keep" | "reject";
 
-/** What a node does with an instruction. `report` is its state now. */
+/** Returns what a node does with an instruction. `report` is its state now. */
 export function planNode({ wants, action }: Instruction, report: NodeReport): NodeAction {
   if (report.isTrial) {
     if (action === "wait" || !runs(report, wants)) return "reject";
@@ -162,7 +165,7 @@ class Stopwatch {
   #state = "";
   #sinceMs = 0;
 
-  /** How long `state` has been the same in all calls. */
+  /** Says how long `state` has been the same in all calls. */
   sameForMs(state: unknown, nowMs: number): number {
     const text = JSON.stringify(state);
     if (text !== this.#state) {

@@ -89,7 +89,7 @@ export const wantedSide = ({ phase }: Upgrade): Side => (phase === "rollingBack"
 export interface StoredUpgrade {
   /** The last one, which may have ended. Undefined: there never was one. */
   readonly upgrade: Upgrade | undefined;
-  /** 0 without an upgrade. */
+  /** `modRevision` is 0 without an upgrade. */
   readonly modRevision: number;
 }
 

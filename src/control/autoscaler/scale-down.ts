@@ -28,7 +28,7 @@ const misfitsMax = 30;
 
 interface Candidate extends PoolMachine {
   readonly node: Node;
-  /** Those that would have to move. */
+  /** These pods would have to move. */
   readonly pods: readonly Pod[];
   /** The larger one of CPU and memory that these pods request. */
   readonly percent: number;

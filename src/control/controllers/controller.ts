@@ -53,7 +53,7 @@ export interface ControllerContext {
   readonly world: World;
   /** Acts as the controller. */
   readonly client: Client;
-  /** Shared by all controllers. Their objects must not be changed. */
+  /** The informers are shared by all controllers. Their objects must not be changed. */
   readonly informers: InformerSet;
   /** All kinds that are served, those of custom resources and of other servers included. */
   readonly kinds: ServedKinds;
@@ -71,7 +71,7 @@ export interface ControllerParts {
 /** A controller of one kind. Each change of an object of that kind wakes its key. */
 export interface KindController<T extends KubeObject> extends ControllerIdentity {
   readonly for: ResourceReference<T>;
-  /** Which objects wake the controller; all unless given. */
+  /** Says which objects wake the controller; all unless given. */
   readonly filter?: (object: T) => boolean;
   setUp(context: ControllerContext, objects: Informer<T>): KindControllerParts<T>;
 }
@@ -81,7 +81,7 @@ export interface KindControllerParts<T extends KubeObject> {
   readonly watches?: readonly Watch[];
   /** What the controller remembers by key. It is forgotten when the object is gone. */
   readonly memories?: readonly KeyMemory[];
-  /** Called for objects that exist, once every memory has caught up. */
+  /** `reconcile` is called for objects that exist, once every memory has caught up. */
   reconcile(object: T, key: string): Promise<ReconcileResult>;
   /** Ends what `setUp` started besides the watches. */
   stop?(): void;
@@ -160,7 +160,7 @@ export interface ControllerOptions {
 }
 
 export interface IngressOptions {
-  /** What the nodes use a port for. Gateways can share `HTTP` and `HTTPS`. */
+  /** Returns what the nodes use a port for. Gateways can share `HTTP` and `HTTPS`. */
   readonly userOfPort: (port: number) => string | undefined;
 }
 
@@ -209,7 +209,7 @@ export interface Watch {
 /** Maps changed objects to keys. An update adds the keys of the old and of the new object. */
 export function watch<T extends KubeObject>(informer: Informer<T>, keysOf: (object: T) => readonly string[]): Watch {
   return watchChanges(informer, (change, enqueue) => {
-    // Called for every change of every pod by every controller that watches pods.
+    // This runs for every change of every pod, in every controller that watches pods.
     const keys = keysOf(change.object);
     for (const key of keys) enqueue(key);
     if (change.type !== "updated") return;

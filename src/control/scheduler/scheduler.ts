@@ -56,7 +56,7 @@ export function startScheduler(start: {
   readonly client: Client;
   readonly world: World;
   readonly options?: SchedulerOptions;
-  /** Required if there are extenders. */
+  /** `callExtender` is required if there are extenders. */
   readonly callExtender?: CallExtender;
 }): Scheduler {
   const { client, callExtender } = start;

@@ -35,7 +35,10 @@ export interface Revision {
   readonly rollback: Patch;
 }
 
-/** Newest first. `candidates` are ReplicaSets for a Deployment, and ControllerRevisions for other workloads. */
+/**
+ * The newest revision is first. `candidates` are ReplicaSets for a Deployment, and ControllerRevisions for other
+ * workloads.
+ */
 export function revisionsOf(owner: KubeObject, candidates: readonly (ReplicaSet | ControllerRevision)[]) {
   const revisions = candidates
     .filter((each) => isControlledBy(each, owner))

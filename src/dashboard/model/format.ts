@@ -5,7 +5,7 @@ import { tryParseQuantity } from "#api/index.ts";
 export const amountOf = (quantity: string | number | undefined): number =>
   Number(tryParseQuantity(quantity ?? 0)?.nanos ?? 0) / 1e9;
 
-/** `250m`, `1.5` */
+/** Returns a text such as `250m` or `1.5`. */
 export function formatCores(cores: number): string {
   if (cores === 0) return "0";
   return cores >= 1 ? String(Number(cores.toFixed(2))) : `${Number((cores * 1000).toFixed(cores < 0.01 ? 1 : 0))}m`;

@@ -8,7 +8,7 @@ import { type Cancel, type Clock, sleep } from "#lib/base/index.ts";
 
 export interface ListState<T> {
   readonly items: readonly T[];
-  /** False until the last page has arrived. */
+  /** `isComplete` is false until the last page has arrived. */
   readonly isComplete: boolean;
   /** Why the items are missing or out of date. */
   readonly error?: unknown;

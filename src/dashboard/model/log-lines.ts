@@ -34,7 +34,7 @@ export function logSources(pods: readonly Pod[], isPrevious: boolean): readonly 
 export interface LogLine {
   /** RFC 3339 with nine digits after the second, so that the order of texts is that of times. */
   readonly time: string;
-  /** `pod/container` */
+  /** The form is `pod/container`. */
   readonly source: string;
   readonly text: string;
 }

@@ -19,7 +19,7 @@ export interface Span {
 }
 
 export interface Manifest {
-  /** Undefined if there are errors. */
+  /** `value` is undefined if there are errors. */
   readonly value: unknown;
   readonly errors: readonly (Span & { readonly message: string })[];
   /** The key of a field, or the beginning of an item or of the document. */

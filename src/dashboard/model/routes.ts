@@ -10,7 +10,7 @@ export type TabName = (typeof tabNames)[number];
 
 export interface ObjectPlace {
   readonly page: "object";
-  /** `deployments.apps` */
+  /** An example is `deployments.apps`. */
   readonly resource: string;
   readonly namespace?: string | undefined;
   readonly name: string;
@@ -28,7 +28,7 @@ export interface Scope {
 }
 
 export interface Route extends Scope {
-  /** Undefined if the address names no page. */
+  /** `place` is undefined if the address names no page. */
   readonly place: Place | undefined;
   /** The text in the page's filter. */
   readonly filter: string;

@@ -40,7 +40,7 @@ export class KindSchema {
     );
   }
 
-  /** Undefined if the schema says nothing about the path. */
+  /** Returns undefined if the schema says nothing about the path. */
   at(path: Path): Schema | undefined {
     return path.reduce((schema, step) => schema && this.#child(schema, step), this.#root);
   }
@@ -89,7 +89,7 @@ function hasType(value: unknown, type: string): boolean {
 export interface Cursor {
   /** The path leads to the mapping that the cursor is in. All indexes are 0. */
   readonly path: Path;
-  /** Set if the cursor is in the value of this field. */
+  /** `field` is set if the cursor is in the value of this field. */
   readonly field?: string;
   /** What is typed so far. */
   readonly word: string;

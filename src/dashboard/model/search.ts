@@ -8,7 +8,10 @@ export interface Searchable {
   readonly keywords: string;
 }
 
-/** Equal titles first, then titles that begin with a word, that contain it, and the rest. Otherwise as given. */
+/**
+ * Sorts equal titles first, then titles that begin with a word, then those that contain it, then the rest. Otherwise
+ * the order stays.
+ */
 export function bestMatches<T extends Searchable>(all: readonly T[], query: string, count: number): readonly T[] {
   const matches = matcherOf(query);
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);

@@ -21,7 +21,7 @@ function podTone(status: string, isReady: boolean): Tone {
   return isOnItsWay.test(status) ? "busy" : "bad";
 }
 
-/** What filters search in. */
+/** Returns what filters search in. */
 export function searchText({ metadata }: KubeObject, ...more: readonly unknown[]): string {
   return [metadata.name, metadata.namespace, ...more, ...labelPairs(metadata.labels)].join(" ").toLowerCase();
 }

@@ -16,7 +16,9 @@ export interface Change extends Version {
   readonly fields: readonly string[];
 }
 
-/** Newest first, as `versions`. Leaves out the versions in which nothing that is compared has changed. */
+/**
+ * The newest change is first, as in `versions`. Leaves out the versions in which nothing that is compared has changed.
+ */
 export function changesOf(versions: readonly Version[], hasStatus: boolean): readonly Change[] {
   const compared = (object: KubeObject) => withoutBookkeeping(object, hasStatus ? "with status" : "without status");
   return versions.flatMap((version, at) => {

@@ -63,7 +63,10 @@ export class ApiClients {
     }
   }
 
-  /** True when the object exists. A conflict means that an earlier attempt, whose answer was lost, has succeeded. */
+  /**
+   * Resolves with true when the object exists. A conflict means that an earlier attempt, whose answer was lost, has
+   * succeeded.
+   */
   async #create(agent: Agent, name: string): Promise<boolean> {
     try {
       const body = JSON.stringify({ metadata: { name } });

@@ -11,7 +11,7 @@ export type PartName = "api" | "kubelet" | "services" | "controllers" | "schedul
 export interface Answer {
   readonly startedMs: number;
   readonly tookMs: number;
-  /** Absent after a success. */
+  /** `error` is absent after a success. */
   readonly error?: string;
 }
 

@@ -37,7 +37,7 @@ export interface PartFaultsReport {
   readonly seconds: number;
   readonly faults: Readonly<Record<string, number>>;
   readonly clients: readonly ClientReport[];
-  /** Empty after a successful run. */
+  /** `violations` is empty after a successful run. */
   readonly violations: readonly string[];
 }
 

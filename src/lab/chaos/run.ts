@@ -48,7 +48,7 @@ export interface ChaosReport {
   readonly api: { readonly acknowledged: number; readonly errors: number; readonly longestGapMs: number };
   /** The time runs from the last fault until the cluster was healthy again. */
   readonly healedMs: number;
-  /** Empty after a successful run. */
+  /** `violations` is empty after a successful run. */
   readonly violations: readonly string[];
 }
 

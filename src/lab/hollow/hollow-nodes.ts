@@ -23,7 +23,10 @@ export interface HollowOptions {
   readonly nodes: readonly HollowNode[];
   /** Time between two Leases of a node. Default: as often as a cluster of that size can bear. */
   readonly heartbeatMs?: number;
-  /** Called before each step of a pod. Default: pods start at once and run until they are deleted. See `troubledLives`. */
+  /**
+   * `lifeOf` is called before each step of a pod. Default: pods start at once and run until they are deleted. See
+   * `troubledLives`.
+   */
   readonly lifeOf?: (pod: Pod) => PodLife;
 }
 
@@ -52,7 +55,9 @@ export interface HollowStats {
 interface NodeState {
   readonly name: string;
   readonly uid: string;
-  /** Never reset: a restored node continues as a new object, so that what was due for the old one is void. */
+  /**
+   * The flag is never reset: a restored node continues as a new object, so that what was due for the old one is void.
+   */
   isLost: boolean;
   /** The node was restored, and has not reported since that it is ready. */
   isBack: boolean;

@@ -15,7 +15,7 @@ export interface PodLife {
    * deleted.
    */
   readonly runMs?: number;
-  /** Default 0. */
+  /** The default is 0. */
   readonly exitCode?: number;
   /** Back-off before a restart. Default: as the kubelet, 10 s and twice as long each time. */
   readonly restartMs?: number;

@@ -108,7 +108,7 @@ export class Machine {
     return this.#process;
   }
 
-  /** Undefined while the member does not serve requests. */
+  /** Returns undefined while the member does not serve requests. */
   get member(): Member | undefined {
     return this.#state === "up" ? this.#member : undefined;
   }

@@ -14,7 +14,7 @@ export interface NetworkOptions {
   readonly timeline: Timeline;
   readonly random: SeededRandom;
   readonly profile: NetworkProfile;
-  /** Called for every message that a living process sends. */
+  /** `onSend` is called for every message that a living process sends. */
   readonly onSend: (from: MemberId, to: MemberId, message: PeerMessage | undefined) => void;
 }
 

@@ -26,7 +26,7 @@ export interface RunEnvironment {
   readonly command: string;
   readonly commit: string;
   readonly out: (text: string) => void;
-  /** Called after each of many seeds. */
+  /** `onProgress` is called after each of many seeds. */
   readonly onProgress?: (done: number, seeds: number) => void;
   readonly signal: AbortSignal;
 }
@@ -44,7 +44,7 @@ interface Totals {
 const jobsDefault = 2;
 const seedsDefault = 100;
 
-/** True when no run failed. */
+/** Resolves with true when no run failed. */
 export async function runSimulations(run: SimulationRun, environment: RunEnvironment): Promise<boolean> {
   if (run.worker) return work(run, environment);
   return run.seed === undefined ? runMany(run, environment) : replay(run.seed, run, environment);

@@ -30,7 +30,7 @@ export interface AccountKey {
   readonly crv?: string;
   readonly x?: string;
   readonly y?: string;
-  /** Secret. */
+  /** This part of the key is secret. */
   readonly d?: string;
 }
 

@@ -11,7 +11,7 @@ export interface ApplyLoopOptions {
   readonly what: string;
   /** Applies the changes since the last call. With `everything`, what is outside is unknown: also after a rejection. */
   readonly apply: (everything: boolean) => Promise<void> | void;
-  /** False when another program has removed or changed what was applied. */
+  /** Resolves with false when another program has removed or changed what was applied. */
   readonly isIntact: () => Promise<boolean> | boolean;
   readonly verifyMs: number;
 }
@@ -32,7 +32,7 @@ export class ApplyLoop {
   #running: Promise<void> = Promise.resolve();
   #failures = 0;
   #notBeforeMs = 0;
-  /** Absent when everything is in force. */
+  /** `#outstanding` is absent when everything is in force. */
   #outstanding: PromiseWithResolvers<void> | undefined = Promise.withResolvers();
 
   constructor(options: ApplyLoopOptions) {

@@ -6,7 +6,7 @@ export interface ByteStream {
 
 /** Reads exact numbers of bytes from a stream, and never more than were requested. */
 export interface ByteReader {
-  /** Undefined when the stream ends before `length` bytes; a partial rest is dropped. */
+  /** Resolves with undefined when the stream ends before `length` bytes; a partial rest is dropped. */
   read(length: number): Promise<Uint8Array | undefined>;
   cancel(): Promise<void>;
 }

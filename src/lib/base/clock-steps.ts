@@ -19,5 +19,5 @@ export function followClockSteps(clock: Clock, onStep: (stepMs: number) => void)
   });
 }
 
-/** Whether a time that was recorded lies ahead because the clock was set back since. */
+/** Returns whether a time that was recorded lies ahead because the clock was set back since. */
 export const isFromFuture = (timeMs: number, nowMs: number): boolean => timeMs >= nowMs + stepMsMin;

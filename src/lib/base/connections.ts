@@ -94,7 +94,7 @@ class Group<T> {
     return true;
   }
 
-  /** Those of the address that has the most. */
+  /** Returns the connections of the address that has the most. */
   ofLargest(): readonly T[] {
     return [...largestClient(this.#byAddress, ({ connections }) => connections.size).connections];
   }

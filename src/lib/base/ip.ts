@@ -39,7 +39,7 @@ export function canonicalIp(text: string): string | undefined {
   return value === undefined ? undefined : formatIp({ family: "IPv6", value });
 }
 
-/** Those of `texts` that are addresses of this family, in their canonical form. */
+/** Returns those of `texts` that are addresses of this family, in their canonical form. */
 export const canonicalIpsOf = (texts: readonly string[], family: IpFamily): string[] =>
   texts.flatMap((text) => (familyOf(text) === family ? (canonicalIp(text) ?? []) : []));
 
@@ -86,7 +86,7 @@ export function cidrContains(block: Cidr, address: IpAddress): boolean {
   return block.family === address.family && block.value >> hostBits === address.value >> hostBits;
 }
 
-/** False if `text` is no address. */
+/** Returns false if `text` is no address. */
 export function cidrHas(block: Cidr, text: string): boolean {
   const address = parseIp(text);
   return address !== undefined && cidrContains(block, address);

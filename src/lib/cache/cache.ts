@@ -34,7 +34,7 @@ const caches = new Set<WeakRef<Pick<Cache<{}, {}>, "name" | "bytes" | "expire">>
 
 export class Cache<K extends {}, V extends {}> {
   readonly #options: CacheOptions<K, V>;
-  /** Undefined while the cache is empty, because the arrays of an LRUCache never shrink. */
+  /** `#entries` is undefined while the cache is empty, because the arrays of an LRUCache never shrink. */
   #entries: LRUCache<K, V> | undefined;
   #isRegistered = false;
   /**

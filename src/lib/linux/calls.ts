@@ -203,7 +203,7 @@ export function resizeTerminal(controller: number, size: { readonly columns: num
   arena.release();
 }
 
-/** False when the process is gone. */
+/** Returns false when the process is gone. */
 export function kill(pid: number, signal: number): boolean {
   const result = trySystemCall("kill", pid, signal);
   if (result === -errnos.ESRCH) return false;
@@ -276,7 +276,10 @@ export function syncFileSystem(fd: number): void {
   systemCall("syncfs", "syncfs", fd);
 }
 
-/** Whether a time server keeps the clock right, as `timedatectl` decides it: the estimated error is below its maximum. */
+/**
+ * Returns whether a time server keeps the clock right, as `timedatectl` decides it: the estimated error is below its
+ * maximum.
+ */
 export function isClockSynchronized(): boolean {
   const timexBytes = 208;
   const maxErrorAt = 24;

@@ -90,7 +90,7 @@ class Walk {
   }
 }
 
-/** Undefined for what is gone, or is no directory any more. */
+/** Returns undefined for what is gone, or is no directory any more. */
 function ifPresent<T>(read: () => T): T | undefined {
   try {
     return read();

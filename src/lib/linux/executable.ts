@@ -32,7 +32,7 @@ export function assemble(architecture: Architecture, calls: readonly Call[], dat
 
 interface Machine {
   readonly elfNumber: number;
-  /** Those that hold the arguments of a system call. */
+  /** These registers hold the arguments of a system call. */
   readonly registers: readonly number[];
   set(register: number, value: number): readonly number[];
   load(register: number, address: number): readonly number[];

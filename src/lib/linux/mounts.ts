@@ -11,7 +11,7 @@ export async function mountPoints(): Promise<readonly string[]> {
 /** File systems whose calls wait for a server or a process, and do so for ever when that is gone. */
 const remoteTypes = /^(nfs4?|cifs|smb3|ceph|9p|virtiofs|lustre|afs|fuse.*)$/;
 
-/** Those of the absolute `paths` that lie on a remote file system. Symbolic links are not followed. */
+/** Returns those of the absolute `paths` that lie on a remote file system. Symbolic links are not followed. */
 export async function pathsOnRemoteFileSystems(paths: readonly string[]): Promise<readonly string[]> {
   const remote = (await mounts()).filter(({ type }) => remoteTypes.test(type));
   return paths.filter((path) => remote.some(({ point }) => `${path}/`.startsWith(`${point}/`)));

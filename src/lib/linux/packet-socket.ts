@@ -58,7 +58,7 @@ export class PacketSocket implements Disposable {
     closeSync(this.#fd);
   }
 
-  /** sockaddr_ll */
+  /** Builds a `struct sockaddr_ll`. */
   #address(hardwareAddress: Uint8Array = new Uint8Array()): Uint8Array {
     const bytes = new Uint8Array(addressBytes);
     const view = new DataView(bytes.buffer);

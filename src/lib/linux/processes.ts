@@ -14,7 +14,7 @@ export interface ProcessIdentity {
 const fields = { state: 0, threads: 17, startTime: 19 };
 let bootId: string | undefined;
 
-/** Undefined when the process has ended, even if it has not been reaped. */
+/** Returns undefined when the process has ended, even if it has not been reaped. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
   let stat: string;
   try {

@@ -12,7 +12,7 @@ import { Arena, trySystemCall } from "./system-call.ts";
 const depthMax = 32;
 const unlinksAtOnce = 32;
 
-/** <linux/fs.h> */
+/** The numbers come from <linux/fs.h>. */
 const FS_IOC_GETFLAGS = 0x80086601;
 const FS_IOC_SETFLAGS = 0x40086602;
 const FS_IMMUTABLE_FL = 0x10;

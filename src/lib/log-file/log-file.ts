@@ -170,7 +170,7 @@ async function cleanBackups(options: LogFileOptions, nowMs: number): Promise<voi
   }
 }
 
-/** Undefined for files that are no backups. */
+/** Returns undefined for files that are no backups. */
 function timeOf(name: string, extension: string): number | undefined {
   const [, date, hours, minutes, seconds, rest] =
     /^(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})(.*)$/.exec(name) ?? [];

@@ -231,7 +231,7 @@ export function decodeMessages(datagram: Uint8Array): Message[] {
   return messages;
 }
 
-/** True when the table changed during the dump. The caller must dump again. */
+/** Returns true when the table changed during the dump. The caller must dump again. */
 export const isInterruptedDump = (message: Message): boolean => (message.flags & NLM_F_DUMP_INTR) !== 0;
 
 /** An error or acknowledgement message. Errno 0 is success; `detail` is the kernel's own message, if any. */

@@ -56,7 +56,7 @@ export const payload = (options: {
 /** Where the header of a packet has its addresses. */
 const addressOffsets = { IPv4: { source: 12, destination: 16 }, IPv6: { source: 8, destination: 24 } } as const;
 
-/** How many registers an address occupies. */
+/** Says how many registers an address occupies. */
 export const addressRegisters = (family: IpFamily): number => addressBits[family] / 32;
 
 export const loadAddress = (family: IpFamily, side: "source" | "destination", into: number): Expression =>

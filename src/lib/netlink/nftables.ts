@@ -287,7 +287,7 @@ export interface NftChain {
   readonly table: string;
   readonly name: string;
   readonly handle: bigint;
-  /** Absent for chains that are no base chains. */
+  /** `hook` is absent for chains that are no base chains. */
   readonly hook?: number;
   readonly policy: "accept" | "drop";
 }
@@ -374,7 +374,7 @@ export class NftSocket implements Disposable {
     });
   }
 
-  /** Empty when the chain does not exist. */
+  /** The result is empty when the chain does not exist. */
   rules(table: string, chain: string): NftRule[] {
     const messages = this.#unlessAbsent(() =>
       this.#dump(`rules of ${table}/${chain}`, NFT_MSG.getRule, (writer) => {
@@ -407,7 +407,7 @@ export class NftSocket implements Disposable {
     });
   }
 
-  /** Empty when the set does not exist. Verdicts are left out of `data`. */
+  /** The result is empty when the set does not exist. Verdicts are left out of `data`. */
   elements(table: string, set: string): { readonly key: Uint8Array; readonly data?: Uint8Array }[] {
     const messages = this.#unlessAbsent(() =>
       this.#dump(`elements of ${table}/${set}`, NFT_MSG.getElements, (writer) => {
@@ -478,7 +478,7 @@ function decodeElement(bytes: Uint8Array): { readonly key: Uint8Array; readonly 
   };
 }
 
-/** How the `nft` tool stores comments: type, length, text. */
+/** Encodes a comment as the `nft` tool stores it: type, length, text. */
 function encodeComment(comment: string): Uint8Array {
   const text = new TextEncoder().encode(`${comment}\0`);
   return Uint8Array.of(0, text.length, ...text);

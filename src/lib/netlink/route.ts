@@ -265,7 +265,7 @@ export class RouteSocket implements Disposable {
     return isNew;
   }
 
-  /** False when it was not there. */
+  /** Returns false when it was not there. */
   deleteAddress(request: AddressRequest): boolean {
     if (familyOf(request.address) === "IPv6") this.deleteRoute(localRoute(request));
     return this.#unless(["EADDRNOTAVAIL", "ENODEV", "ENXIO"], () =>

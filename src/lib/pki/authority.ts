@@ -19,7 +19,7 @@ export interface Authority extends KeyPair {
   readonly keys: string;
 }
 
-/** Undefined when no key has a certificate. */
+/** Returns undefined when no key has a certificate. */
 export function parseAuthority(trusted: string, keys: string): Authority | undefined {
   const pairs = new Map<string, KeyPair>();
   const keyOf = new Map(splitPem(keys).map((key) => [derOf(key), key]));

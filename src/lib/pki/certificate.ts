@@ -12,7 +12,7 @@ export type CertificateRequest = LeafContent;
 
 const dayMs = 86_400_000;
 
-/** Loaded on first use: a restart with valid certificates signs none. */
+/** The encoder is loaded on first use: a restart with valid certificates signs none. */
 const loadEncoder = () => import("./encode-certificate.ts");
 
 /** A self-signed authority. It can sign leaf certificates, but no other authorities. */
@@ -46,8 +46,8 @@ export function createKey(): { readonly key: string; readonly publicKey: string 
 }
 
 /**
- * Whether `authority` issued the certificate to `commonName` with all `subjectNames`, and it is valid now and for
- * `marginDays` more.
+ * Returns whether `authority` issued the certificate to `commonName` with all `subjectNames`, and it is valid now and
+ * for `marginDays` more.
  */
 export function isCurrent(
   pair: KeyPair,
@@ -74,7 +74,7 @@ export function publicKeyOf(privateKeyPem: string): string {
   return createPublicKey(createPrivateKey(privateKeyPem)).export({ type: "spki", format: "pem" }).toString();
 }
 
-/** Whether the certificate is valid now and for `marginDays` more. */
+/** Returns whether the certificate is valid now and for `marginDays` more. */
 export function isValidFor(
   certificate: string,
   { nowMs, marginDays }: { readonly nowMs: number; readonly marginDays: number },
@@ -83,7 +83,7 @@ export function isValidFor(
   return Date.parse(validFrom) <= nowMs && nowMs + marginDays * dayMs <= Date.parse(validTo);
 }
 
-/** Whether `signCertificate` accepts this key. */
+/** Returns whether `signCertificate` accepts this key. */
 export function isPublicKey(pem: string): boolean {
   try {
     return createPublicKey(pem).asymmetricKeyDetails?.namedCurve === "prime256v1";

@@ -34,7 +34,7 @@ export interface ClusterPki {
    */
   readonly frontProxyCa: Authority;
   readonly frontProxyClient: KeyPair;
-  /** `system:masters`. */
+  /** The administrator is in the group `system:masters`. */
   readonly admin: KeyPair;
   /** Signs servers and clients of the etcd API. Its clients can read the whole store. */
   readonly etcdCa: Authority;
@@ -57,7 +57,7 @@ export interface ClusterPkiOptions {
   readonly apiServerNames: { readonly dnsNames: readonly string[]; readonly ipAddresses: readonly string[] };
   readonly kubeletAddresses: readonly string[];
   readonly etcdAddresses: readonly string[];
-  /** Undefined with an external etcd. */
+  /** `peer` is undefined with an external etcd. */
   readonly peer: Omit<CertificateRequest, "nowMs" | "validDays"> | undefined;
   readonly nowMs: number;
   /** Other servers have the authorities, so new ones would separate this server from them. */

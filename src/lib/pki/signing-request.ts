@@ -51,7 +51,7 @@ export async function signCertificateRequest(
   return toPem(certificate);
 }
 
-/** Whether a request in DER proves that its author has the private key. */
+/** Resolves with whether a request in DER proves that its author has the private key. */
 export async function isSignedByOwnKey(request: Uint8Array<ArrayBuffer>): Promise<boolean> {
   const x509 = await loadX509();
   try {
@@ -64,7 +64,7 @@ export async function isSignedByOwnKey(request: Uint8Array<ArrayBuffer>): Promis
 export interface KeyAndRequest {
   /** PKCS #8 in PEM. */
   readonly key: string;
-  /** DER. */
+  /** The request is DER. */
   readonly request: Uint8Array;
 }
 

@@ -19,7 +19,7 @@ export interface SiteIndex extends Omit<Site, "files"> {
 export interface StoredFile {
   readonly hash: string;
   readonly type: string;
-  /** Whether `<hash>.br` exists beside `<hash>`. */
+  /** `isCompressed` says whether `<hash>.br` exists beside `<hash>`. */
   readonly isCompressed: boolean;
 }
 

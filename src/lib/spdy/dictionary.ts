@@ -11,7 +11,7 @@ www-authenticate method get status`.split(/\s+/);
 
 const lastWords = ["version", "HTTP/1.1", "url", "public", "set-cookie", "keep-alive", "origin"];
 
-/** Not length-prefixed. */
+/** The tail has no length prefix. */
 const tail =
   "100101201202205206300302303304305306307402405406407408409410411412413414415416417502504505" +
   "203 Non-Authoritative Information204 No Content301 Moved Permanently400 Bad Request401 Unauthorized403 Forbidden" +

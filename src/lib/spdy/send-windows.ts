@@ -11,7 +11,7 @@ export class SendWindows {
   readonly #streams = new Map<number, number>();
   #waiting: (() => void)[] = [];
 
-  /** Whether the peer uses windows, and so expects updates for what it sends. */
+  /** Returns whether the peer uses windows, and so expects updates for what it sends. */
   get areUsed(): boolean {
     return this.#areUsed;
   }

@@ -19,7 +19,7 @@ const utf8 = (text: string) => new TextEncoder().encode(text);
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
 describe("header compression", () => {
-  /** What zlib makes of `blocks` in one stream, flushed after each. */
+  /** Resolves with what zlib makes of `blocks` in one stream, flushed after each. */
   async function deflated(blocks: readonly Uint8Array[], level: number, strategy?: number): Promise<Uint8Array[]> {
     const stream = zlib.createDeflate({
       dictionary: spdyDictionary,

@@ -24,11 +24,11 @@ export interface TarHeader {
   readonly name: string;
   readonly linkName: string;
   readonly size: number;
-  /** Permission bits. */
+  /** The mode holds the permission bits. */
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
-  /** Seconds. */
+  /** The time is in seconds. */
   readonly mtime: number;
   readonly major: number;
   readonly minor: number;
@@ -55,7 +55,7 @@ const types: Readonly<Record<string, EntryType>> = {
   S: "gnuSparse",
 };
 
-/** Undefined for a block of zeros. Throws RangeError when the checksum is wrong. */
+/** Returns undefined for a block of zeros. Throws RangeError when the checksum is wrong. */
 export function parseHeader(block: Uint8Array): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
   const text = (start: number, length: number) => cString(block.subarray(start, start + length));

@@ -93,7 +93,7 @@ class ByteReader {
     this.#source = source[Symbol.asyncIterator]();
   }
 
-  /** Undefined at the end; throws when it comes in the middle. */
+  /** Resolves with undefined at the end; throws when it comes in the middle. */
   async take(length: number): Promise<Uint8Array | undefined> {
     if (length === 0) return new Uint8Array(0);
     if (this.#chunk.byteLength === 0 && !(await this.#fill())) return undefined;

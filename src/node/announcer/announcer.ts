@@ -23,7 +23,7 @@ export interface NeighbourDevice {
 
 export interface AnnouncerOptions {
   readonly world: World;
-  /** Shared with other parts, and running. */
+  /** The informer is shared with other components, and is running. */
   readonly services: Informer<Service>;
   readonly nodes: Informer<Node>;
   readonly client: Client;

@@ -21,7 +21,7 @@ export function encodeArp({ operation, sender, target }: NeighbourPacket): Uint8
   );
 }
 
-/** Undefined for other protocols and for packets that are cut off. */
+/** Returns undefined for other protocols and for packets that are cut off. */
 export function decodeArp(bytes: Uint8Array): NeighbourPacket | undefined {
   if (bytes.length < packetBytes || header.some((byte, index) => bytes[index] !== byte)) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset);

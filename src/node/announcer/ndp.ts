@@ -71,7 +71,10 @@ export function encodeNdp(
   return { bytes, to: hardwareAddressOf(group) };
 }
 
-/** Undefined for other protocols, for packets that are cut off or were routed, and for advertisements without a hardware address. */
+/**
+ * Returns undefined for other protocols, for packets that are cut off or were routed, and for advertisements without a
+ * hardware address.
+ */
 export function decodeNdp(bytes: Uint8Array): NeighbourPacket | undefined {
   if (bytes.length < at.options || bytes[at.nextHeader] !== icmpv6 || bytes[at.hopLimit] !== hopLimit) return undefined;
   const addressFrom = (offset: number): string => formatIpBytes(bytes.subarray(offset, offset + 16));

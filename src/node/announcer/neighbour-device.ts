@@ -9,7 +9,7 @@ import type { NeighbourPacket } from "./packets.ts";
 
 const ethernetAddressBytes = 6;
 
-/** Undefined when no route leads to the address, or none over Ethernet. */
+/** Returns undefined when no route leads to the address, or none over Ethernet. */
 export function neighbourDeviceFor(address: string): string | undefined {
   using route = new RouteSocket();
   const [best] = route

@@ -61,7 +61,7 @@ function ask(name: string, type: keyof typeof recordTypes): string {
 }
 
 describe("names of the cluster", () => {
-  /** fd00::/124 */
+  /** This is the reverse zone of fd00::/124. */
   const ip6Arpa = `${"0.".repeat(29)}d.f.ip6.arpa`;
   const table: [string, keyof typeof recordTypes, string][] = [
     ["web.default.svc.cluster.local", "A", "NOERROR\nweb.default.svc.cluster.local A 10.43.0.80"],

@@ -22,7 +22,7 @@ import { recordTypes, type Answer, type DnsRecord } from "./wire.ts";
 
 /** The data behind the answers. */
 export interface Zone {
-  /** `cluster.local` */
+  /** An example is `cluster.local`. */
   readonly domain: string;
   readonly ttl: number;
   readonly serial: number;

@@ -12,20 +12,20 @@ import { HostUpstream } from "./upstream.ts";
 
 export interface DnsOptions {
   readonly world: World;
-  /** Shared with other parts, and running. */
+  /** The informer is shared with other components, and is running. */
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
   /** The cluster IP in the resolv.conf of pods. Every node answers it itself, without NAT. */
   readonly address: string;
-  /** Default 53. 0: any port that is free for both UDP and TCP. */
+  /** The default is 53. With 0, the server takes any port that is free for both UDP and TCP. */
   readonly port?: number;
-  /** Default `cluster.local`. */
+  /** The default is `cluster.local`. */
   readonly domain?: string;
   /** Service and pod CIDRs. Reverse lookups of addresses in them are never forwarded. */
   readonly networks?: readonly string[];
   /** The default is the name servers in the host's /etc/resolv.conf. */
   readonly upstreamServers?: readonly string[];
-  /** Default 53. */
+  /** The default is 53. */
   readonly upstreamPort?: number;
 }
 
@@ -39,7 +39,7 @@ export interface Dns {
   stop(): Promise<void>;
   /** Stops and removes the address from the machine. */
   destroy(): Promise<void>;
-  /** Once started. */
+  /** The port is known once the server has started. */
   readonly port: number;
   readonly stats: DnsServerStats;
 }

@@ -53,7 +53,10 @@ export interface DnsServerStats {
   shed: number;
 }
 
-/** Forwarded questions under way; further ones get SERVFAIL, so that one busy pod leaves room for the others. */
+/**
+ * At most this many forwarded questions are under way. Further ones get SERVFAIL, so that one busy pod leaves room for
+ * the others.
+ */
 const forwardsMax = 2000;
 const forwardsPerSourceMax = 200;
 const aliasesMax = 8;
@@ -259,7 +262,7 @@ class Repeats {
   });
   #serial = -1;
 
-  /** Undefined for long questions, which are not cached. */
+  /** Returns undefined for long questions, which are not cached. */
   keyOf(message: Uint8Array, zone: LiveZone): string | undefined {
     if (message.length > repeatBytesMax) return undefined;
     if (zone.serial !== this.#serial) {

@@ -193,7 +193,7 @@ class UdpAsker {
     pending.resolve(bytes.slice());
   }
 
-  /** Called for an ICMP error: no program listens on the port. */
+  /** `#fail` is called for an ICMP error: no program listens on the port. */
   #fail(error: Error): void {
     for (const pending of this.#pending.values()) pending.reject(error);
   }

@@ -76,7 +76,9 @@ export interface Answer {
   readonly additional?: readonly DnsRecord[];
 }
 
-/** Undefined for messages that get no answer (too short, or an answer itself); FORMERR for malformed queries. */
+/**
+ * Returns undefined for messages that get no answer (too short, or an answer itself); FORMERR for malformed queries.
+ */
 export function decodeQuery(message: Uint8Array): Query | "FORMERR" | undefined {
   if (message.length < headerBytes || (byte(message, 2) & 0x80) !== 0) return undefined;
   const question = decodeQuestion(message);
@@ -96,7 +98,7 @@ export function decodeQuery(message: Uint8Array): Query | "FORMERR" | undefined 
   };
 }
 
-/** Undefined unless there is exactly one question and it is well-formed. */
+/** Returns undefined unless there is exactly one question and it is well-formed. */
 export function decodeQuestion(
   message: Uint8Array,
 ): { readonly name: string; readonly type: number; readonly class: number; readonly end: number } | undefined {

@@ -88,7 +88,7 @@ export class ClusterImages {
     return images.tags().get(reference)?.id ?? images.pull(image, options);
   }
 
-  /** Called when a name of the cluster is new or means another image. Returns unsubscribe. */
+  /** `onLoaded` is called when a name of the cluster is new or means another image. Returns unsubscribe. */
   onLoaded(listener: () => void): () => void {
     return this.#entries.subscribe(({ type }) => type !== "deleted" && listener());
   }

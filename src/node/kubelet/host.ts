@@ -8,7 +8,7 @@ import type { DiskSpace, DnsConfig, HugePages } from "#node/runtime/index.ts";
 
 export interface KubeletHost {
   readonly storage: StorageHost;
-  /** Undefined for a missing file. Reads the first `maxBytes` at most. */
+  /** Resolves with undefined for a missing file. Reads the first `maxBytes` at most. */
   readFile(path: string, maxBytes?: number): Promise<Uint8Array | undefined>;
   /** Creates missing parents. Replaces the file by a rename, so readers see either the old or the new content. */
   writeFile(path: string, content: Uint8Array | string, mode: number): Promise<void>;
@@ -22,7 +22,7 @@ export interface KubeletHost {
   sockets(path: string): Promise<ReadonlyMap<string, string>>;
   /** Calls `onChange` when an entry of the directory appears or disappears. The result ends the watch. */
   watch(path: string, onChange: () => void): () => void;
-  /** Undefined for a missing path, and for one that links lead out of `root`. */
+  /** Resolves with undefined for a missing path, and for one that links lead out of `root`. */
   open(root: string, relative: string): Promise<OpenedPath | undefined>;
   /** Makes a symbolic link, unless it exists or `target` does not. */
   link(path: string, target: string): Promise<void>;
@@ -30,7 +30,7 @@ export interface KubeletHost {
   removeLinks(directory: string, begin: { readonly prefix: string; readonly target: string }): Promise<void>;
   /** Unmounts everything below `path`, then removes the tree. Does nothing for a missing path. */
   removeTree(path: string): Promise<void>;
-  /** What a tree takes on the disk. `pauseMs`: idle time after every few milliseconds of work. */
+  /** Resolves with what a tree takes on the disk. `pauseMs`: idle time after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number }): Promise<DiskSpace>;
   /** Mounts a tmpfs, or a hugetlbfs if `pageBytes` is given. Resolves with false if it is mounted already. */
   mountTmpfs(path: string, options: { readonly sizeBytes: number; readonly pageBytes?: number }): Promise<boolean>;
@@ -115,6 +115,6 @@ export interface HttpProbeResponse {
   readonly status: number;
   /** The first 10 KiB. */
   readonly body: string;
-  /** Set for a redirect. The host does not follow redirects. */
+  /** `location` is set for a redirect. The host does not follow redirects. */
   readonly location?: string;
 }

@@ -130,7 +130,7 @@ export function hostPortConflict(
   return undefined;
 }
 
-/** Whether a program of the node would lose connections to this pod. */
+/** Returns whether a program of the node would lose connections to this pod. */
 export function isTaken(
   { hostPort, hostIp }: PortMapping,
   listeners: readonly Listener[],

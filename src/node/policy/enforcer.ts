@@ -86,7 +86,7 @@ export class Enforcer {
     void Promise.all([pods.synced, namespaces.synced, nodes.synced]).then(changed);
   }
 
-  /** Whether the rules know the pod by these addresses, or will with the next change. */
+  /** Returns whether the rules know the pod by these addresses, or will with the next change. */
   hasPod(pod: Pod, addresses: readonly string[]): boolean {
     return this.#planners.every((planner) => {
       const known = planner.pod(pod.metadata.namespace ?? "", keyOf(pod))?.addresses ?? [];

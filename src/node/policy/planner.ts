@@ -181,7 +181,7 @@ export class PolicyPlanner {
     return this.#pods.get(namespace)?.get(key);
   }
 
-  /** What has changed since the last call. */
+  /** Returns what has changed since the last call. */
   takeChange(): RuleChange {
     for (const pod of this.#unsettled) this.#settle(pod);
     this.#unsettled.clear();
@@ -248,7 +248,7 @@ export class PolicyPlanner {
     this.#isolated.set(address, next);
   }
 
-  /** Undefined if the policies allow everything. */
+  /** Returns undefined if the policies allow everything. */
   #chainFor(direction: Direction, selecting: readonly KnownPolicy[]): ChainState | undefined {
     const policies = selecting.filter(({ allows }) => allows[direction]);
     if (policies.length === 0) return undefined;

@@ -5,11 +5,11 @@ import { canonicalIpsOf, type IpFamily } from "#lib/base/index.ts";
 import type { Protocol } from "./protocol.ts";
 
 export interface PodFacts {
-  /** `namespace/name` */
+  /** The form is `namespace/name`. */
   readonly key: string;
   readonly namespace: string;
   readonly labels: Labels;
-  /** Empty before the pod has any, after its end, and for pods that share the network of their node. */
+  /** `addresses` is empty before the pod has any, after its end, and for pods that share the network of their node. */
   readonly addresses: readonly string[];
   readonly ports: readonly { readonly name: string; readonly protocol: Protocol; readonly port: number }[];
   readonly isLocal: boolean;

@@ -5,13 +5,13 @@ import type { RuleChange } from "./planner.ts";
 export interface PolicyTable {
   /** The table has the addresses of one family. */
   readonly family: IpFamily;
-  /** Why this machine cannot enforce policies. */
+  /** Says why this machine cannot enforce policies. */
   obstacle(): string | undefined;
   /** Puts exactly these rules in force. There is no moment without rules. */
   replace(all: RuleChange): void;
   /** Changes the rules of the last successful call. After an error the caller must call `replace`. */
   update(change: RuleChange): void;
-  /** False when another program has removed the rules. */
+  /** Returns false when another program has removed the rules. */
   isIntact(): boolean;
   /** Removes all rules, also those of an earlier run. */
   destroy(): void;

@@ -8,7 +8,7 @@ export interface Range {
   readonly last: bigint;
 }
 
-/** Sorted, and without numbers that are in two ranges. */
+/** The ranges are sorted, and without numbers that are in two ranges. */
 export type Ranges = readonly Range[];
 
 export function unite(ranges: readonly Range[]): Ranges {
@@ -21,7 +21,7 @@ export function unite(ranges: readonly Range[]): Ranges {
   return united;
 }
 
-/** What is left of `range` without the numbers of `holes`. */
+/** Returns what is left of `range` without the numbers of `holes`. */
 export function without(range: Range, holes: readonly Range[]): Ranges {
   const left: Range[] = [];
   let { first } = range;

@@ -16,7 +16,9 @@ export interface Dataplane {
   replace(frontends: readonly Frontend[]): Promise<void>;
   /** Applies differences to the rules of the last successful call. After a rejection the caller must call `replace`. */
   update(changes: readonly FrontendChange[]): Promise<void>;
-  /** False when another program has removed or changed the rules. The caller should then call `replace`. */
+  /**
+   * Resolves with false when another program has removed or changed the rules. The caller should then call `replace`.
+   */
   isIntact(): Promise<boolean>;
   /**
    * Ends without removing rules, which stay in force while the agent restarts. Rules of the userspace dataplane end,

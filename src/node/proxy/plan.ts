@@ -22,7 +22,7 @@ export interface Frontend {
    * `10.43.0.1/TCP/443`; `/TCP/30080` for a node port. Unique in its IP family, save for conflicting externalIPs.
    */
   readonly key: string;
-  /** Empty for node ports: any address of this machine. */
+  /** `address` is empty for node ports: any address of this machine. */
   readonly address: string;
   readonly protocol: Protocol;
   readonly port: number;
@@ -60,7 +60,7 @@ export interface PlanOptions {
   readonly zone?: string | undefined;
   /** Cluster IPs that a program on this node answers itself (DNS). They get no rules. */
   readonly servedAddresses: ReadonlySet<string>;
-  /** Whether an external address and TCP port belong to the cluster itself. No Service may take them over. */
+  /** Returns whether an external address and TCP port belong to the cluster itself. No Service may take them over. */
   readonly isReserved?: (address: string, port: number) => boolean;
   /**
    * All addresses of this node. A provider may translate the external one to the internal one before a packet arrives.
@@ -139,7 +139,10 @@ export function portOf(service: Service | undefined, wanted: number | string): S
   return service?.spec?.ports?.find(({ port, name }) => (typeof wanted === "number" ? port : name) === wanted);
 }
 
-/** Where programs of this node send requests for a port of the Service, given by its number or name: to its first IP family. */
+/**
+ * Says where programs of this node send requests for a port of the Service, given by its number or name: to its first
+ * IP family.
+ */
 export function endpointsOfPort(
   service: Service,
   slices: readonly EndpointSlice[],

@@ -20,7 +20,7 @@ import { StaleAttempts } from "./stale-attempts.ts";
 
 export interface ProxyOptions {
   readonly world: World;
-  /** Shared with other parts, and running. */
+  /** The informer is shared with other components, and is running. */
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
   readonly nodeName: string;

@@ -1,7 +1,7 @@
 /** The wanted frontends of all Services, and the changes since the last `takeChanges`. Pure. */
 import { isSameFrontend, type Frontend } from "./plan.ts";
 
-/** Absent `before`: new. Absent `after`: gone. */
+/** A new frontend has no `before`, and one that is gone has no `after`. */
 export interface FrontendChange {
   readonly before: Frontend | undefined;
   readonly after: Frontend | undefined;

@@ -18,7 +18,7 @@ import type { Cancel, World } from "#lib/base/index.ts";
 export interface TrafficReporterOptions {
   readonly world: World;
   readonly client: Client;
-  /** `<node>/<proxy>` */
+  /** The form is `<node>/<proxy>`. */
   readonly name: string;
 }
 

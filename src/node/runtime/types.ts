@@ -65,15 +65,18 @@ export interface Runtime {
    */
   readLog(containerId: string, options: LogOptions): AsyncIterable<LogRecord>;
 
-  /** What running containers and their sandboxes use. Reads files of the kernel each time. */
+  /** Resolves with what running containers and their sandboxes use. Reads files of the kernel each time. */
   usage(): Promise<readonly SandboxUsage[]>;
-  /** What is left on the machine. `directory` is on the file system `nodefs`. Cheap. */
+  /** Resolves with what is left on the machine. `directory` is on the file system `nodefs`. Cheap. */
   nodeStats(directory: string): Promise<NodeStats>;
   /** Costs time for each file. `pauseMs`: idle time after every few milliseconds of work. */
   containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace>;
 
   readonly images: ImageService;
-  /** Called when something about a sandbox may have changed; the kubelet then relists. Returns unsubscribe. */
+  /**
+   * `onChange` is called when something about a sandbox may have changed; the kubelet then relists. Returns
+   * unsubscribe.
+   */
   onChange(listener: (sandboxId: string) => void): () => void;
 }
 
@@ -139,15 +142,18 @@ export interface ImageStatus {
 export interface RuntimeVersion {
   readonly runtimeName: string;
   readonly runtimeVersion: string;
-  /** Whether sandboxes can have users of their own. */
+  /** `userNamespaces` says whether sandboxes can have users of their own. */
   readonly userNamespaces: boolean;
-  /** Whether `SandboxConfig.resources` are enforced. */
+  /** `podCgroups` says whether `SandboxConfig.resources` are enforced. */
   readonly podCgroups: boolean;
-  /** Whether `ContainerConfig.imageMounts` work. */
+  /** `imageMounts` says whether `ContainerConfig.imageMounts` work. */
   readonly imageMounts: boolean;
-  /** Whether `Mount.isRecursiveReadOnly` works. */
+  /** `recursiveReadOnlyMounts` says whether `Mount.isRecursiveReadOnly` works. */
   readonly recursiveReadOnlyMounts: boolean;
-  /** Whether `ContainerSecurity.hasStrictGroups` works and `ContainerStatus.user` is reported. */
+  /**
+   * `supplementalGroupsPolicy` says whether `ContainerSecurity.hasStrictGroups` works and `ContainerStatus.user` is
+   * reported.
+   */
   readonly supplementalGroupsPolicy: boolean;
 }
 
@@ -209,7 +215,7 @@ export interface SandboxStatus {
   readonly attempt: number;
   readonly state: "ready" | "notReady";
   readonly createdAtMs: number;
-  /** Empty for host network. */
+  /** `ips` is empty for host network. */
   readonly ips: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
@@ -294,16 +300,16 @@ export interface ContainerHook {
 export interface CgroupResources {
   /** Relative weight, cgroup v1 units (1024 = one CPU). */
   readonly cpuShares: number;
-  /** 0 = no limit. Microseconds per `cpuPeriodUs`. */
+  /** The quota is in microseconds per `cpuPeriodUs`. 0 means no limit. */
   readonly cpuQuotaUs: number;
   readonly cpuPeriodUs: number;
-  /** 0 = no limit. */
+  /** 0 means no limit. */
   readonly memoryLimitBytes: number;
 }
 
 export interface ContainerResources extends CgroupResources {
   readonly oomScoreAdj: number;
-  /** 0 = no limit. */
+  /** 0 means no limit. */
   readonly pidsLimit: number;
   /** Pages of sizes that are not listed have no limit. */
   readonly hugePages?: readonly HugePages[];

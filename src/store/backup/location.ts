@@ -38,7 +38,7 @@ export function openLocation(target: string, s3: S3Settings): BackupLocation {
   return isS3(target) ? s3Location(target, s3) : folder(target);
 }
 
-/** `place/name`, apart. */
+/** Splits `place/name` into its two parts. */
 export function splitTarget(target: string): { readonly location: string; readonly name: string } {
   if (!isS3(target)) return { location: dirname(target), name: basename(target) };
   const at = target.lastIndexOf("/");

@@ -23,7 +23,7 @@ export interface AuthorityRecord {
   readonly name: AuthorityName;
   /** Fingerprint of the newest authority. */
   readonly newest: string;
-  /** Absent when no other authority is trusted. */
+  /** `replacement` is absent when no other authority is trusted. */
   readonly replacement?: Rotation;
   /** The proofs lead from the first authority that was replaced to the newest. */
   readonly successions: readonly RotationProof[];
@@ -36,7 +36,7 @@ export interface Rotation {
   readonly stepMs: number;
   /** How long both authorities are trusted after the new one signs. */
   readonly overlapMs: number;
-  /** PEM. */
+  /** The certificate is PEM. */
   readonly certificate: string;
   /** The private key, encrypted for each server, by its name. */
   readonly keys: Readonly<Record<string, string>>;
@@ -69,7 +69,7 @@ export interface KnownAuthority {
   readonly name: AuthorityName;
   readonly fingerprint: string;
   readonly notAfterMs: number;
-  /** Whether new certificates are signed by it. */
+  /** `isSigning` says whether new certificates are signed by it. */
   readonly isSigning: boolean;
 }
 
@@ -77,7 +77,7 @@ export interface NodeCertificate {
   /** File name without extension. */
   readonly name: string;
   readonly authority: AuthorityName;
-  /** Fingerprint. */
+  /** The fingerprint of the issuer. */
   readonly issuer: string;
   /** Programs outside of the cluster verify it. */
   readonly isPublished: boolean;

@@ -28,12 +28,14 @@ export interface JoinOptions {
   readonly clusterId: string;
   readonly settings: ClusterSettings;
   readonly version: string;
-  /** False with an external etcd: then servers are no Raft members, and there may be any number of them. */
+  /**
+   * `hasMembers` is false with an external etcd: then servers are no Raft members, and there may be any number of them.
+   */
   readonly hasMembers: boolean;
   readonly votersMax: number;
   readonly sha256Hex: (text: string) => string;
   readonly nodeState: (name: string) => Promise<NodeState>;
-  /** What a node receives that joins with this record. */
+  /** Resolves with what a node receives that joins with this record. */
   readonly files: (record: JoinRecord) => Promise<JoinAnswer["files"]>;
 }
 

@@ -36,15 +36,15 @@ export interface MembershipReconcilerOptions {
   readonly world: Pick<World, "clock" | "log" | "random">;
   readonly storage: Storage;
   readonly leaderKey: LeaderKey;
-  /** Whether the Node of this name is ready. */
+  /** Resolves with whether the Node of this name is ready. */
   readonly isNodeReady: (name: string) => Promise<boolean>;
-  /** Absent with an external etcd, which has a membership of its own. */
+  /** `member` is absent with an external etcd, which has a membership of its own. */
   readonly member: LeadingMember | undefined;
   readonly votersMax: number;
   readonly replaceAfterMs: number;
   /**
-   * Called with the servers that answer, this one included, whenever they change. In order of names. Calls do not
-   * overlap, and one that rejects is repeated.
+   * `publish` is called with the servers that answer, this one included, whenever they change. In order of names. Calls
+   * do not overlap, and one that rejects is repeated.
    */
   readonly publish: (servers: readonly NodeRecord[]) => Promise<void>;
 }

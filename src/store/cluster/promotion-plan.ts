@@ -3,7 +3,7 @@ import type { NodeRecord } from "./records.ts";
 
 export interface PromotionInput {
   readonly nodes: readonly NodeRecord[];
-  /** Whether the server with this member id was silent for `--replace-after`. */
+  /** Returns whether the server with this member id was silent for `--replace-after`. */
   readonly isDead: (memberId: number) => boolean;
   readonly votersMax: number;
 }

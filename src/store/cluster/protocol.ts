@@ -72,7 +72,7 @@ export interface PublicAuthorities {
 }
 
 export interface PublicAuthority {
-  /** PEM. */
+  /** The certificates are PEM. */
   readonly trusted: string;
   /** Fingerprint of the one that signs certificates of workers. */
   readonly signing: string;

@@ -28,7 +28,10 @@ export interface NodeRecord {
   readonly etcdAddress: string;
   /** Its label `topology.kubernetes.io/zone`, or empty. Voters are spread over zones. */
   readonly zone: string;
-  /** Whether the leader may make it a server: it joined with a token for servers and without `--role worker`. */
+  /**
+   * `isEligible` says whether the leader may make it a server: it joined with a token for servers and without
+   * `--role worker`.
+   */
   readonly isEligible: boolean;
   /** The keys with which the node joined. Absent once it runs as a server, which issues its certificates itself. */
   readonly keys?: WorkerKeys;

@@ -56,14 +56,14 @@ export function formatToken({ caHash, id, secret }: JoinToken): string {
   return [scheme, caHash, id, secret].join(".");
 }
 
-/** Undefined when the text is no token. */
+/** Returns undefined when the text is no token. */
 export function parseToken(text: string): JoinToken | undefined {
   const [prefix, caHash = "", id = "", secret = "", ...more] = text.trim().split(".");
   const isWhole = /^[\w-]{43}$/.test(caHash) && /^[\w-]{8}$/.test(id) && /^[\w-]{22}$/.test(secret);
   return prefix === scheme && isWhole && more.length === 0 ? { caHash, id, secret } : undefined;
 }
 
-/** Why a token is refused; undefined: it is valid. An unknown id and a wrong secret get the same answer. */
+/** Says why a token is refused; undefined: it is valid. An unknown id and a wrong secret get the same answer. */
 export function tokenRefusal(
   record: TokenRecord | undefined,
   presented: { readonly secretSha256: string; readonly nowMs: number; readonly user: TokenUser },

@@ -37,7 +37,7 @@ export interface HistoryRecorderOptions {
 
 const prefix = "/registry/";
 const prefixEnd = "/registry0";
-/** Not recorded: heartbeats, and claims, which repeat what the object that holds them says. */
+/** Heartbeats are not recorded. Neither are claims, which repeat what the object that holds them says. */
 const notRecorded = ["/registry/coordination.k8s.io/leases/", "/registry/kubun.dev/claims/"];
 
 /** Changes are collected for this long before they are written in one batch. */

@@ -41,7 +41,7 @@ export class Compactor {
     this.#compact = compact;
   }
 
-  /** Called after entries were applied. `historyBytes`: see Store. */
+  /** `applied` is called after entries were applied. `historyBytes`: see Store. */
   applied(revision: number, compactRevision: number, historyBytes = 0): void {
     this.#revision = revision;
     this.#compactRevision = compactRevision;

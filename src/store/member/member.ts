@@ -20,11 +20,11 @@ import type { CrashPoint } from "./crash-points.ts";
 export interface MemberOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly disk: Disk;
-  /** Used by this member only; created if it does not exist. */
+  /** Only this member uses the directory. It is created if it does not exist. */
   readonly directory: string;
   /**
-   * Called when the log cannot be written, or when state and log contradict each other. It is then unknown what is
-   * durable, so the process must end. All requests have been rejected with `OutcomeUnknown` before.
+   * `onFatal` is called when the log cannot be written, or when state and log contradict each other. It is then unknown
+   * what is durable, so the process must end. All requests have been rejected with `OutcomeUnknown` before.
    */
   readonly onFatal: (error: unknown) => void;
   readonly compaction?: CompactionPolicy;
@@ -97,14 +97,14 @@ export interface Followers {
 export interface MemberStatus extends Identity {
   readonly role: string;
   readonly term: number;
-  /** 0 while no leader is known. */
+  /** `leader` is 0 while no leader is known. */
   readonly leader: MemberId;
   /** The disk may have lost confirmed writes. The member does not vote before it knows what it had promised. */
   readonly isRecovering: boolean;
   /** Number of confirmed entries that disks have lost, by member, as far as this member has noticed since its start. */
   readonly lostEntries: ReadonlyMap<MemberId, number>;
   readonly configuration: Configuration;
-  /** Leader: the other members. */
+  /** A leader lists the other members here. */
   readonly followers: readonly FollowerStatus[];
   readonly committedIndex: number;
   readonly appliedIndex: number;
@@ -112,7 +112,7 @@ export interface MemberStatus extends Identity {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keyCount: number;
-  /** Equal when the states of two members are equal. */
+  /** The digests are equal when the states of two members are equal. */
   readonly stateDigest: number;
   /** Bytes written to the log since the last snapshot. */
   readonly logBytes: number;

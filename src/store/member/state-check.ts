@@ -9,7 +9,7 @@ export interface StateCheckOptions {
   readonly memberId: MemberId;
   readonly everyEntries?: number;
   readonly voters: () => readonly MemberId[];
-  /** Undefined while no leader is known. */
+  /** Returns undefined while no leader is known. */
   readonly leader: () => MemberId | undefined;
   readonly send: (to: MemberId, message: StateDigest) => void;
   /** The state of this member differs from that of the majority. */
@@ -38,7 +38,7 @@ export class StateCheck {
     this.#everyEntries = options.everyEntries ?? everyEntriesDefault;
   }
 
-  /** Whether states are compared after this entry. */
+  /** Returns whether states are compared after this entry. */
   isDue(index: number): boolean {
     return index % this.#everyEntries === 0;
   }

@@ -2,7 +2,7 @@
 import type { KeyValue } from "./storage.ts";
 
 export interface History {
-  /** False for keys without a recorded history. */
+  /** Returns false for keys without a recorded history. */
   keeps(key: string): boolean;
   /** The newest revision at that revision or time. Rejects with HistoryError. */
   resolve(at: PointInTime): Promise<Moment>;
@@ -39,7 +39,7 @@ export interface HistoryRangeResponse {
 }
 
 export interface HistoryVersion extends Moment {
-  /** Undefined when the key was deleted. */
+  /** `value` is undefined when the key was deleted. */
   readonly value: Uint8Array | undefined;
 }
 

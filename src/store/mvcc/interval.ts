@@ -14,7 +14,7 @@ export function contains(interval: Interval, key: string): boolean {
   return key >= interval.from && (interval.to === undefined || key < interval.to);
 }
 
-/** Whether the request names one key rather than an interval. */
+/** Returns whether the request names one key rather than an interval. */
 export function isSingle(request: { readonly rangeEnd?: string }): boolean {
   return !request.rangeEnd;
 }

@@ -32,12 +32,12 @@ export interface Storage {
 /** Information about leases. Not part of `Storage`, because the API server does not need it. */
 export interface LeaseReader {
   leases(): Promise<readonly number[]>;
-  /** Undefined when the lease does not exist. */
+  /** Resolves with undefined when the lease does not exist. */
   leaseTimeToLive(id: number): Promise<LeaseTimeToLive | undefined>;
 }
 
 export interface LeaseTimeToLive {
-  /** Remaining time. */
+  /** The time that remains. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
   /** The keys are sorted. */
@@ -62,9 +62,9 @@ export interface RangeRequest {
    * interval [key, rangeEnd).
    */
   readonly rangeEnd?: string;
-  /** Absent or 0: the newest. */
+  /** If `revision` is absent or 0, the newest revision is read. */
   readonly revision?: number;
-  /** Absent or 0: no limit. */
+  /** If `limit` is absent or 0, there is no limit. */
   readonly limit?: number;
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;

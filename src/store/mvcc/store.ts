@@ -113,7 +113,7 @@ export class Store {
     return this.#history.bytes;
   }
 
-  /** Equal for equal states; see digest.ts. */
+  /** The digest is equal for equal states; see digest.ts. */
   get digest(): number {
     return addDigest(this.#digest, digestOfNumbers(this.#revision, this.#compactRevision));
   }
@@ -122,7 +122,7 @@ export class Store {
     return this.#live.size;
   }
 
-  /** Whether `collectGarbage` has something to do. */
+  /** Returns whether `collectGarbage` has something to do. */
   get hasGarbage(): boolean {
     return this.#swept < this.#compactRevision && this.#exports === 0;
   }

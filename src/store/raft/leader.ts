@@ -324,7 +324,7 @@ function confirmReads(state: RaftState): void {
   if (state.reads.length > 0) startReadRound(state);
 }
 
-/** Whether a quorum answered since the last check (§6.2). Starts the next period. */
+/** Returns whether a quorum answered since the last check (§6.2). Starts the next period. */
 function checkQuorum(state: RaftState): boolean {
   const isActive = (id: MemberId): boolean =>
     id === state.options.id || (state.progress.get(id)?.isRecentlyActive ?? false);

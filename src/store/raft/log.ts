@@ -18,7 +18,7 @@ export interface Position {
   readonly term: number;
 }
 
-/** Whether a log that ends at `left` is at least as up-to-date as one that ends at `right` (§5.4.1). */
+/** Returns whether a log that ends at `left` is at least as up-to-date as one that ends at `right` (§5.4.1). */
 export function isAsUpToDate(left: Position, right: Position): boolean {
   return left.term > right.term || (left.term === right.term && left.index >= right.index);
 }
@@ -90,7 +90,7 @@ export class RaftLog {
     return change.configuration;
   }
 
-  /** Undefined when the index is dropped or beyond the end. */
+  /** Returns undefined when the index is dropped or beyond the end. */
   term(index: number): number | undefined {
     if (index === this.#dropped.index) return this.#dropped.term;
     return this.#entry(index)?.term;

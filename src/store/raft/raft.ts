@@ -78,9 +78,9 @@ export interface RaftStatus {
   readonly configurationIndex: number;
   /** Target of a running leadership transfer. */
   readonly transferTo: MemberId;
-  /** Leader: one line for each member. */
+  /** A leader has one line for each member here. */
   readonly progress: ReadonlyMap<MemberId, string>;
-  /** Leader: the other members. */
+  /** A leader lists the other members here. */
   readonly followers: readonly FollowerStatus[];
 }
 
@@ -169,7 +169,7 @@ export class Raft {
     return this.#state.log.configuration;
   }
 
-  /** Leader: the best target of a leadership transfer; `none` when no other voter is active. */
+  /** A leader names the best target of a leadership transfer, or `none` when no other voter is active. */
   get transferTarget(): MemberId {
     return leader.transferTarget(this.#state);
   }
@@ -180,7 +180,7 @@ export class Raft {
     return members(log.configuration).every((id) => id === options.id) && isVoter(log.configuration, options.id);
   }
 
-  /** False for a leader without other members: it has no timeouts. */
+  /** Returns false for a leader without other members: it has no timeouts. */
   get needsTicks(): boolean {
     return this.#state.role !== "leader" || this.#state.progress.size > 1;
   }

@@ -34,7 +34,7 @@ export function isAsking({ recovery }: RaftState): boolean {
   return recovery !== undefined && recovery.bound === undefined;
 }
 
-/** Whether this member may vote for a log that ends at `position`, also for its own. */
+/** Returns whether this member may vote for a log that ends at `position`, also for its own. */
 export function mayVoteFor({ recovery }: RaftState, position: Position): boolean {
   return recovery === undefined || (recovery.bound !== undefined && isAsUpToDate(position, recovery.bound));
 }

@@ -70,7 +70,7 @@ export interface RaftState {
   readonly log: RaftLog;
   /** The newest durable snapshot; sent to members that need dropped entries. */
   snapshot: SnapshotMeta | undefined;
-  /** Received and not installed yet. */
+  /** This snapshot is received and not installed yet. */
   incomingSnapshot: SnapshotMeta | undefined;
 
   role: Role;
@@ -82,24 +82,30 @@ export interface RaftState {
   heartbeatElapsed: number;
   electionTimeout: number;
   readonly votes: Map<MemberId, boolean>;
-  /** Follower: up to here, this run has the same log as the leader of this term. */
+  /** Up to this index, a follower has in this run the same log as the leader of this term. */
   agreed: number;
   /** `recovery` is undefined if this member remembers everything that it has promised. */
   recovery: Recovery | undefined;
 
-  /** Leader: by member. Includes this member, even after its removal. */
+  /** A leader keeps the progress of each member here, including its own, even after its removal. */
   progress: Map<MemberId, Progress>;
-  /** Leader: index of the entry that opened its term. Nothing is read before it is committed (§6.4). */
+  /** A leader keeps the index of the entry that opened its term. Nothing is read before it is committed (§6.4). */
   termStart: number;
   uncommittedBytes: number;
-  /** Leader: the running leadership transfer. Meanwhile proposals are refused. It ends after an election timeout. */
+  /**
+   * A leader keeps the running leadership transfer here. Meanwhile proposals are refused. It ends after an election
+   * timeout.
+   */
   transfer: { readonly to: MemberId; elapsed: number } | undefined;
-  /** Leader: a member needs dropped entries, and no snapshot covers them. */
+  /** A leader sets this flag if a member needs dropped entries, and no snapshot covers them. */
   isSnapshotWanted: boolean;
-  /** Leader: the newest round of heartbeats sent to confirm reads. Never reused, not even in another term. */
+  /**
+   * A leader keeps the newest round of heartbeats that it sent to confirm reads. A round is never reused, not even in
+   * another term.
+   */
   readRound: number;
   reads: PendingRead[];
-  /** Leader: reads asked for before the term's first entry was committed. */
+  /** A leader keeps here the reads that were asked for before the term's first entry was committed. */
   earlyReads: Pick<PendingRead, "context" | "from">[];
 
   /** May be sent at once. */
@@ -107,7 +113,7 @@ export interface RaftState {
   /** Wait until all of the present state is durable. */
   deferred: Message[];
   readStates: ReadState[];
-  /** Noticed and not reported yet. */
+  /** These losses are noticed and not reported yet. */
   losses: Loss[];
   /** Losses up to this index were noticed. */
   lostUpTo: number;
@@ -147,7 +153,7 @@ export function becomeLeader(state: RaftState): void {
   own.isRecentlyActive = true;
 }
 
-/** Leader: keeps progress for exactly the present members and itself. New members start at entry `next`. */
+/** A leader keeps progress for exactly the present members and itself. New members start at entry `next`. */
 export function followConfiguration(state: RaftState, next: number): void {
   const present = new Set([...members(state.log.configuration), state.options.id]);
   for (const member of state.progress.keys()) if (!present.has(member)) state.progress.delete(member);

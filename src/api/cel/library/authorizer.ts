@@ -8,7 +8,7 @@ import { method, type Overload } from "../functions.ts";
 import { type Budget, Opaque } from "../values.ts";
 
 export interface AuthorizationQuery {
-  /** Undefined for the user who sent the request. */
+  /** `serviceAccount` is undefined for the user who sent the request. */
   readonly serviceAccount: { readonly namespace: string; readonly name: string } | undefined;
   readonly verb: string;
   readonly of:

@@ -34,7 +34,7 @@ const nanosPerUnit = 1_000_000_000n;
 /** Larger values were reduced to this one when they were parsed. */
 const valueMax = 2n ** 63n - 1n;
 
-/** Undefined if the value has a fraction or is too large. */
+/** Returns undefined if the value has a fraction or is too large. */
 function wholeValue({ amount: { nanos } }: Quantity): bigint | undefined {
   const value = nanos / nanosPerUnit;
   return value * nanosPerUnit === nanos && value < valueMax && value > -valueMax ? value : undefined;

@@ -9,7 +9,7 @@ const object = (name: string, version: number, color = "red", uid = `uid-${name}
 });
 const shown = (changes: readonly InformerChange<KubeObject>[]) =>
   changes.map((each) => `${each.type} ${each.object.metadata.name}`);
-/** What an informer does with a new list. */
+/** Does what an informer does with a new list. */
 const replace = (cache: InformerCache<KubeObject>, objects: readonly KubeObject[]) => [
   ...cache.retain(objects),
   ...objects.flatMap((each) => cache.put(each)),

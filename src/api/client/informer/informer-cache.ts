@@ -85,7 +85,7 @@ export class InformerCache<T extends KubeObject> {
   }
 }
 
-/** Same as `keyOf(object) === key`, without creating a string. */
+/** Returns `keyOf(object) === key`, without creating a string. */
 function hasKey({ metadata: { namespace = "", name = "" } }: KubeObject, key: string): boolean {
   if (namespace === "") return key === name;
   return key.length === namespace.length + 1 + name.length && key.endsWith(name) && key.startsWith(namespace);

@@ -9,7 +9,7 @@ import type { Informer } from "../types.ts";
 export interface OwnWrites {
   /** `resourceVersion`: from the answer to a write for `key`. Undefined is ignored. */
   wrote(key: string, resourceVersion: string | undefined): void;
-  /** Whether the informer shows all writes for `key`. */
+  /** Returns whether the informer shows all writes for `key`. */
   isCaughtUp(key: string): boolean;
   /** The object of `key` does not exist any more. */
   forget(key: string): void;

@@ -9,7 +9,7 @@ import { isEmbedded, itemsOf, type Schema, valuesOf } from "../schema.ts";
 
 interface Context {
   readonly isRoot: boolean;
-  /** Whether the schema is inside kind, apiVersion or metadata of an object. */
+  /** `isInMeta` says whether the schema is inside kind, apiVersion or metadata of an object. */
   readonly isInMeta: boolean;
   /** The reason if defaults are not allowed here. */
   readonly noDefaults: string | undefined;

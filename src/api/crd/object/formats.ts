@@ -2,12 +2,12 @@
 import { parseCidr, parseIp } from "#lib/base/index.ts";
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/index.ts";
 
-/** Undefined for formats that are not validated. */
+/** Returns undefined for formats that are not validated. */
 export function matchesFormat(format: string, text: string): boolean | undefined {
   return checks[format]?.(text);
 }
 
-/** Whether a definition can use the format without a warning. */
+/** Returns whether a definition can use the format without a warning. */
 export function isKnownFormat(type: string | undefined, format: string): boolean {
   return format in checks || (type !== "string" && numberFormats.has(format));
 }
@@ -83,7 +83,7 @@ function isRgb(text: string): boolean {
   return match !== null && match.slice(1).every((part) => Number(part) < 256);
 }
 
-/** Luhn's checksum. */
+/** Checks Luhn's checksum. */
 function isCreditCard(digits: string): boolean {
   if (!/^\d{13,19}$/.test(digits)) return false;
   let sum = 0;

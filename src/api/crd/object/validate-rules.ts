@@ -26,7 +26,7 @@ export interface CompiledRule {
   readonly program: Program | undefined;
   /** The compile error, if any. */
   readonly problem?: string;
-  /** Whether the rule uses the old value. Such a rule does not run if there is none. */
+  /** `usesOldSelf` says whether the rule uses the old value. Such a rule does not run if there is none. */
   readonly usesOldSelf: boolean;
   readonly message?: Program | undefined;
   readonly messageProblem?: string;
@@ -77,7 +77,7 @@ const compiled = new WeakMap<Schema, RuleNode | "none">();
 
 interface RuleOptions {
   readonly path: string;
-  /** Whether this is the schema of a whole object. */
+  /** `isResource` says whether this is the schema of a whole object. */
   readonly isResource: boolean;
   readonly budget?: ValidationBudget;
 }
@@ -119,8 +119,8 @@ interface Place {
   readonly old: unknown;
   readonly path: string;
   /**
-   * Whether the update does not change the value. Then errors are ignored, because the rule may be newer than the
-   * value.
+   * Returns whether the update does not change the value. Then errors are ignored, because the rule may be newer than
+   * the value.
    */
   readonly isUnchanged: () => boolean;
 }

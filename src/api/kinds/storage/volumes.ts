@@ -9,7 +9,7 @@ export const localVolumeDriver = "local.kubun.dev";
 /** What the provisioner of local volumes asks of a kubelet: a volume or snapshot that is the copy of another one. */
 export interface LocalCopy {
   readonly from: { readonly kind: LocalKind; readonly handle: string };
-  /** 0 for a snapshot. */
+  /** `sizeBytes` is 0 for a snapshot. */
   readonly sizeBytes: number;
 }
 

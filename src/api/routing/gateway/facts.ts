@@ -32,9 +32,9 @@ export interface GatewayObjects {
 }
 
 export interface GatewayFacts extends GatewayObjects {
-  /** What already uses a port of the nodes: `HTTP` and `HTTPS` can be shared. */
+  /** Returns what already uses a port of the nodes: `HTTP` and `HTTPS` can be shared. */
   readonly userOfPort: (port: number) => string | undefined;
-  /** Why the Secret has no certificate. Undefined: it has one. */
+  /** Says why the Secret has no certificate. Undefined: it has one. */
   readonly problemOfSecret: (key: string) => string | undefined;
   /** Returns the owner of a host among Ingresses. */
   readonly ownerOfHost: (host: string) => HostOwner | undefined;
@@ -43,11 +43,11 @@ export interface GatewayFacts extends GatewayObjects {
 /** `spec.controllerName` of the GatewayClasses that kubun serves. */
 export const gatewayController = "kubun.dev/gateway";
 
-/** Whether kubun serves the Gateway. */
+/** Returns whether kubun serves the Gateway. */
 export const isServedGateway = ({ spec }: Gateway, classes: Pick<Objects<GatewayClass>, "get">): boolean =>
   classes.get(spec.gatewayClassName)?.spec.controllerName === gatewayController;
 
-/** Whether an object may refer to one in another namespace. */
+/** Returns whether an object may refer to one in another namespace. */
 export function isGranted(
   grants: Pick<Objects<ReferenceGrant>, "list">,
   from: { readonly group: string; readonly kind: string; readonly namespace: string },
@@ -86,11 +86,11 @@ export const finding = (type: string, isTrue: boolean, reason: string, message =
 export const isProblem = ({ type, status }: Pick<Finding, "type"> & { readonly status: string }): boolean =>
   (status === "True") === (type === "Conflicted" || type.startsWith("kubun.dev/"));
 
-/** Whether the cluster gets the certificates for the hosts of the listener's routes. */
+/** Returns whether the cluster gets the certificates for the hosts of the listener's routes. */
 export const hasAutomaticCertificates = ({ protocol, tls }: GatewayListener): boolean =>
   protocol === "HTTPS" && tls?.mode !== "Passthrough" && (tls?.certificateRefs ?? []).length === 0;
 
-/** Whether a listener may use the Secret. The nodes may then read it. */
+/** Returns whether a listener may use the Secret. The nodes may then read it. */
 export function isCertificateOf(
   { metadata: { namespace = "" }, spec: { listeners } }: Gateway,
   grants: Pick<Objects<ReferenceGrant>, "list">,

@@ -28,8 +28,8 @@ export class HostClaims {
   }
 
   /**
-   * Whether the cluster may get a certificate for a claimed host. Its key is valid at all addresses, so the Gateway must not have
-   * it if the host belongs to others elsewhere.
+   * Returns whether the cluster may get a certificate for a claimed host. Its key is valid at all addresses, so the
+   * Gateway must not have it if the host belongs to others elsewhere.
    */
   mayCertify(host: string, gateway: Gateway, route: GatewayRoute): boolean {
     if (this.owners.get(host)?.gateway === gateway) return true;

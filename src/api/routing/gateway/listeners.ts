@@ -13,7 +13,7 @@ export interface JudgedListener {
   readonly isAccepted: boolean;
   /** It gets requests. */
   readonly isProgrammed: boolean;
-  /** Those that it names. */
+  /** The certificates that the listener names. */
   readonly certificates: readonly RouteCertificate[];
 }
 
@@ -117,7 +117,7 @@ function certificatesOf(gateway: Gateway, { hostname = "", protocol, tls }: Gate
   return { certificates, problem: undefined };
 }
 
-/** Whether `allowedRoutes` of the listener includes routes of the namespace. */
+/** Returns whether `allowedRoutes` of the listener includes routes of the namespace. */
 export function admitsNamespace(
   { gateway, listener }: Pick<JudgedListener, "gateway" | "listener">,
   namespace: string,

@@ -25,7 +25,7 @@ export function ownServiceOf(
   return service !== undefined && isControlledBy(service, gateway) ? service : undefined;
 }
 
-/** Where the nodes listen, by the port of listeners. */
+/** Says where the nodes listen, by the port of listeners. */
 export const ownPortsOf = ({ spec }: Service): ReadonlyMap<number, number> =>
   new Map((spec?.ports ?? []).flatMap(({ port, nodePort }) => (nodePort ? [[port, nodePort] as const] : [])));
 

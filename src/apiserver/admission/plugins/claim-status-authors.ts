@@ -80,7 +80,7 @@ function changedDrivers(
   return [...new Set(changed.map(({ driver }) => driver))].sort();
 }
 
-/** Whether all devices are on the node for whose pod the user's token was issued. */
+/** Returns whether all devices are on the node for whose pod the user's token was issued. */
 function isFromNodeOf({ username, extra = {} }: UserInfo, { nodeSelector }: AllocationResult): boolean {
   const [node, ...more] = extra[nodeNameKey] ?? [];
   if (!username.startsWith("system:serviceaccount:") || node === undefined || more.length > 0) return false;

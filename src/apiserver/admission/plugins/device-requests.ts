@@ -38,7 +38,7 @@ export function deviceRequests(context: PluginContext): AdmissionPlugin {
   };
 }
 
-/** Undefined when the namespace allows admin access. */
+/** Resolves with undefined when the namespace allows admin access. */
 export async function adminAccessProblem(context: PluginContext, namespace: string): Promise<string | undefined> {
   const labels = (await context.namespace(namespace))?.metadata.labels;
   if (labels?.[adminLabel] === "true") return undefined;

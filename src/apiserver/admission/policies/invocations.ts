@@ -12,7 +12,7 @@ export type Invocation<B> =
       readonly binding: B;
       /** The version of the resource that the policy has matched. */
       readonly definition: ResourceDefinition;
-      /** Undefined for policies without parameters. */
+      /** `param` is undefined for policies without parameters. */
       readonly param: KubeObject | undefined;
     }
   /** The configuration is wrong: that of the binding, or, without a binding, that of the policy. */

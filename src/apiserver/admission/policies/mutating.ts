@@ -80,7 +80,7 @@ async function applyPolicy(
   return spec?.failurePolicy === "Ignore" ? [] : problems;
 }
 
-/** Undefined when the match conditions of the policy do not hold. */
+/** Resolves with undefined when the match conditions of the policy do not hold. */
 async function runPolicy(
   context: PluginContext,
   { policy, compiled }: MutatingPolicy,

@@ -7,7 +7,7 @@ export interface SourcesOptions<T> {
   /** The kind of the plugin's configuration. */
   readonly kind: string;
   readonly definitions: readonly ResourceDefinition[];
-  /** Called once for each source. Its result returns the same array until an object changes. */
+  /** `compile` is called once for each source. Its result returns the same array until an object changes. */
   readonly compile: (source: Pick<PluginContext, "derived">) => () => readonly T[];
   /** Requests that objects of the API do not apply to, so that a wrong one can always be deleted. */
   readonly isExempt: (request: AdmissionRequest) => boolean;
@@ -15,7 +15,7 @@ export interface SourcesOptions<T> {
 
 export interface Sources<T> {
   configure(configuration: PluginConfiguration): Promise<void>;
-  /** Those of the folder first. */
+  /** Returns those of the folder first. */
   of(request: AdmissionRequest): readonly T[];
 }
 

@@ -16,7 +16,7 @@ import { denial, readResponse, reviewOf } from "./review.ts";
 const timeoutDefaultSeconds = 10;
 
 /**
- * False for nearly every request, which then passes without waiting. Webhooks are never called for objects that
+ * Returns false for nearly every request, which then passes without waiting. Webhooks are never called for objects that
  * configure admission, so that a wrong configuration can always be corrected.
  */
 export const mayMatchWebhooks = (context: PluginContext, hooks: readonly Hook[], request: AdmissionRequest): boolean =>

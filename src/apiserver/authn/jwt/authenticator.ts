@@ -80,6 +80,6 @@ export class JwtAuthenticator implements TokenAuthenticator {
   }
 }
 
-/** What decides where the keys come from. */
+/** Returns what decides where the keys come from. */
 const connectionOf = ({ issuer: { url, discoveryURL, certificateAuthority } }: JwtIssuer): string =>
   JSON.stringify([url, discoveryURL, certificateAuthority]);

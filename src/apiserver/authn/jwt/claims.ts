@@ -7,7 +7,7 @@ import { claimsType, compileClaims, compileUser, type JwtIssuer, userType } from
 
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** Clocks may differ so much before a token counts as issued in the future, as upstream. */
+/** Clocks may differ by this much before a token counts as issued in the future. Upstream allows the same. */
 const leewaySeconds = 300;
 
 /** Throws TokenError unless the token is for this issuer and its audiences, and valid now. */

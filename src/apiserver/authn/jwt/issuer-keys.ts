@@ -38,7 +38,7 @@ export class IssuerKeys {
     void this.#refresh();
   }
 
-  /** Undefined if all is well. */
+  /** Returns undefined if all is well. */
   get problem(): string | undefined {
     return this.#keys === undefined ? this.#problem : undefined;
   }

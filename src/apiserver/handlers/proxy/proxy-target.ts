@@ -27,7 +27,7 @@ export function splitProxyPath(path: string, plural: string): { readonly own: st
   return { own, passed: path.slice(own.length) };
 }
 
-/** `host:port` */
+/** Returns `host:port`. */
 export function podAddress(pod: Pod, { port }: ProxyName): string {
   const ports = (pod.spec?.containers ?? []).flatMap((container) => container.ports ?? []);
   const number = /^\d+$/.test(port)

@@ -21,7 +21,7 @@ const pageKeys = 10_000;
 /** The subresources that return the parent object. Others have no history. */
 const subresources: ReadonlySet<string> = new Set(["", "status"]);
 
-/** Undefined for a request that does not read from history. */
+/** Resolves with undefined for a request that does not read from history. */
 export function historyHandler({
   context,
   info,
@@ -77,7 +77,7 @@ async function listAt(request: ResourceRequest): Promise<Response> {
   return listResponse(atMoment(request, moment), entries, metadata);
 }
 
-/** Newest first. A deletion is an item without an object. */
+/** Lists the versions, the newest first. A deletion is an item without an object. */
 async function versions(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition, info } = request;
   const history = historyOf(request);

@@ -173,7 +173,7 @@ const invalidContinue = (): ApiError => badRequest("invalid continue token, the 
 
 interface ListParameters {
   readonly limit: number;
-  /** 0 also if unset: see `isUnset`. */
+  /** The value is also 0 if the parameter is unset: see `isUnset`. */
   readonly resourceVersion: number;
   readonly isUnset: boolean;
   readonly match: "Exact" | "NotOlderThan" | "";

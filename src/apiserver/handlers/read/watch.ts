@@ -29,7 +29,7 @@ export interface WatchRequest {
   readonly parameters: URLSearchParams;
   readonly signal: AbortSignal;
   readonly eventLoop: Pick<EventLoop, "pauseDelivery" | "pauses">;
-  /** Called when the watch begins. The returned function is called once, with the reason, when it ends. */
+  /** `onOpen` is called when the watch begins. The returned function is called once, with the reason, when it ends. */
   readonly onOpen: () => (why: string) => void;
 }
 

@@ -82,7 +82,7 @@ export function localObjectOf(served: Served, stored: Stored): DeepReadonly<Kube
   return withoutOwners(objectOf(served, stored));
 }
 
-/** Undefined for kinds that have no protobuf encoding. */
+/** Returns undefined for kinds that have no protobuf encoding. */
 export function protobufType(definition: ResourceDefinition): StructType | undefined {
   return definition.custom ? undefined : typeOf(definition.type);
 }

@@ -115,7 +115,7 @@ function formOf({ parameters }: MediaType, isList: boolean): ObjectForm | undefi
   return undefined;
 }
 
-/** Whether JSON is indented: if the query asks for it, and for browsers and command-line tools. */
+/** Returns whether JSON is indented: if the query asks for it, and for browsers and command-line tools. */
 export function wantsIndentation(url: URL, headers: Headers): boolean {
   const asked = url.search.includes("pretty") ? url.searchParams.get("pretty") : null;
   if (asked) return /^(1|t|true)$/i.test(asked);

@@ -125,7 +125,7 @@ export async function localListResponse(
   return localResponse(formOf(objects, metadata, { ...formatOf(options.context), definition, form, isList: true }));
 }
 
-/** What tables have besides their cells. */
+/** Returns what tables have besides their cells. */
 export const includeObjectOf = (context: RequestContext): IncludeObject => formatOf(context).includeObject;
 
 /** An object that is computed from a stored one, such as a Scale. */

@@ -24,7 +24,7 @@ async function createObject(request: ResourceRequest, write: ClientWriteRequest)
   return parts.registry.create(definition, object, write);
 }
 
-/** Undefined if the template cache does not apply. The object is then created step by step. */
+/** Resolves with undefined if the template cache does not apply. The object is then created step by step. */
 async function createFromTemplate(
   request: ResourceRequest,
   write: ClientWriteRequest,
@@ -57,7 +57,7 @@ function sentTemplate(
   return metadata.managedFields === undefined ? sent : undefined;
 }
 
-/** Whether the next object of the template would become the same, but for name, uid and time. */
+/** Returns whether the next object of the template would become the same, but for name, uid and time. */
 function isReusable(request: ResourceRequest, write: ClientWriteRequest, created: StoredObject): boolean {
   const { parts, context, definition, info } = request;
   // Each object of the template needs these warnings and annotations.

@@ -12,7 +12,9 @@ export function needsNoBudget({ metadata, status }: Pod): boolean {
   return metadata.deletionTimestamp !== undefined || ["Succeeded", "Failed", "Pending"].includes(status?.phase ?? "");
 }
 
-/** Whether the pod may be evicted without being counted: it is not ready, and the policy allows such evictions. */
+/**
+ * Returns whether the pod may be evicted without being counted: it is not ready, and the policy allows such evictions.
+ */
 export function isUnhealthyPodExempt({ spec, status }: PodDisruptionBudget, pod: Pod): boolean {
   if (isConditionTrue(pod.status?.conditions, "Ready")) return false;
   if (spec?.unhealthyPodEvictionPolicy === "AlwaysAllow") return true;

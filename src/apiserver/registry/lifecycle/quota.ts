@@ -16,7 +16,7 @@ import { decodeStored, encodeStored } from "../stored.ts";
 export interface QuotaWrite {
   readonly definition: ResourceDefinition;
   readonly object: KubeObject;
-  /** Undefined for a new object. */
+  /** `old` is undefined for a new object. */
   readonly old: KubeObject | undefined;
   readonly nowMs: number;
 }

@@ -14,7 +14,7 @@ export class PartSharing {
     bytesOf: ({ bytes }) => bytes,
   });
 
-  /** Equal to `object`, which it may change and return. The caller must not change the result. */
+  /** The result is equal to `object`, which it may change and return. The caller must not change the result. */
   share(object: KubeObject, bytes: number): KubeObject {
     const owner = object.metadata.ownerReferences?.[0]?.uid;
     if (owner === undefined) return object;

@@ -94,7 +94,7 @@ export class TemplateCache {
     return { text, changes: this.#changes() };
   }
 
-  /** Undefined where the template is not known, or where the name may need an error or a warning. */
+  /** Returns undefined where the template is not known, or where the name may need an error or a warning. */
   copy({ text, changes }: TemplateKey, sent: SentMetadata, nowMs: number): EncodedObject | undefined {
     const known = this.#created.get(text);
     if (known?.changes !== changes) return undefined;

@@ -9,7 +9,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 
 export const bootstrapTokenSelector = "metadata.namespace=kube-system,type=bootstrap.kubernetes.io/token";
 
-/** Undefined for a token without an end. Upstream's cleaner deletes a token whose end is no time, too. */
+/** Returns undefined for a token without an end. Upstream's cleaner deletes a token whose end is no time, too. */
 export function expiryOf(secret: Secret): number | undefined {
   const text = fieldOf(secret, "expiration");
   return text === "" ? undefined : (parseTime(text) ?? 0);
@@ -28,7 +28,7 @@ export interface SigningToken {
   readonly secret: string;
 }
 
-/** Undefined if the token must not sign. */
+/** Returns undefined if the token must not sign. */
 export function signingToken(secret: Secret, nowMs: number): SigningToken | undefined {
   const id = fieldOf(secret, "token-id");
   const text = fieldOf(secret, "token-secret");

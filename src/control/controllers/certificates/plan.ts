@@ -12,7 +12,7 @@ export const ownSigners: readonly string[] = [clientSigner, kubeletClientSigner,
 const nodesGroup = "system:nodes";
 const nodePrefix = "system:node:";
 
-/** Why the signer refuses the request. Undefined if it signs. */
+/** Says why the signer refuses the request. Undefined if it signs. */
 export function signingProblem(
   request: CertificateSigningRequest,
   requested: RequestedCertificate,
@@ -152,7 +152,7 @@ export function hasCondition({ status }: CertificateSigningRequest, type: "Appro
   return (status?.conditions ?? []).some((each) => each.type === type);
 }
 
-/** Approved, neither signed nor denied, and without a failure. */
+/** Returns true if the request is approved, neither signed nor denied, and without a failure. */
 export function awaitsSignature(request: CertificateSigningRequest): boolean {
   if (!ownSigners.includes(request.spec.signerName) || request.status?.certificate) return false;
   return hasCondition(request, "Approved") && !hasCondition(request, "Denied") && !hasCondition(request, "Failed");

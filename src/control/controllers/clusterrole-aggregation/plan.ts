@@ -2,7 +2,7 @@
 import { selectorFromLabelSelector, selectorMatches, semanticallyEqual } from "#api/index.ts";
 import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
 
-/** Undefined if the role has no aggregationRule, or has the right rules already. */
+/** Returns undefined if the role has no aggregationRule, or has the right rules already. */
 export function planRules(role: ClusterRole, all: Iterable<ClusterRole>): PolicyRule[] | undefined {
   if (role.aggregationRule === undefined) return undefined;
   const selectors = (role.aggregationRule.clusterRoleSelectors ?? []).map(selectorFromLabelSelector);

@@ -31,7 +31,7 @@ export function sourcesOf({ spec }: PodTemplateSpec = {}): readonly string[] {
   return [...new Set([...named("ConfigMap", configMaps), ...named("Secret", secrets)])].sort();
 }
 
-/** Empty for text that a user has damaged. */
+/** The result is empty for text that a user has damaged. */
 export function parseChecksums(text = "{}"): Checksums {
   try {
     const parsed: unknown = JSON.parse(text);

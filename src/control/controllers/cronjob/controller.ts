@@ -29,7 +29,7 @@ export const cronJobController = defineController({
     const writtenJobs = createOwnWrites(jobs);
     const writtenStatuses = createOwnWrites(cronJobs);
 
-    /** Undefined when the namespace is being deleted. */
+    /** Resolves with undefined when the namespace is being deleted. */
     async function create(key: string, cronJob: CronJob, wanted: Job): Promise<Job | undefined> {
       const { name, namespace } = wanted.metadata;
       try {

@@ -15,7 +15,7 @@ export interface CronJobFacts {
 }
 
 export interface CronJobPlan {
-  /** Created first. `status` has it already. */
+  /** This Job is created first. `status` has it already. */
   readonly create: Job | undefined;
   /** Finished Jobs beyond the history limits, and running Jobs that are to be replaced. */
   readonly remove: readonly Job[];

@@ -17,7 +17,7 @@ export interface DaemonSetFacts {
   /** The revision of the current template. */
   readonly update: ControllerRevision;
   readonly nowMs: number;
-  /** Whether the back-off after a failure on this node is over. */
+  /** Returns whether the back-off after a failure on this node is over. */
   readonly mayReplace: (nodeName: string) => boolean;
 }
 
@@ -34,7 +34,7 @@ export interface DaemonSetPlan {
 /** A node with its pods of this DaemonSet. */
 interface NodeState extends Placement {
   readonly nodeName: string;
-  /** Oldest first. */
+  /** The oldest pod is first. */
   readonly pods: readonly Pod[];
 }
 
@@ -116,11 +116,11 @@ function planUpdate(facts: DaemonSetFacts, states: readonly NodeState[]): Update
   if (facts.daemonSet.spec?.updateStrategy?.type === "OnDelete") return { create: [], remove: [] };
   const wanted = states.filter((state) => state.shouldRun);
   const { surge, unavailable } = budgetOf(facts, wanted.length);
-  return surge > 0 ? planSurge(facts, wanted, surge) : planRotation(facts, wanted, unavailable);
+  return surge > 0 ? planSurge(facts, wanted, surge) : planReplacement(facts, wanted, unavailable);
 }
 
 /** Old pods that are not available are replaced at once, and available ones within `maxUnavailable`. */
-function planRotation(facts: DaemonSetFacts, states: readonly NodeState[], unavailableMax: number): UpdatePlan {
+function planReplacement(facts: DaemonSetFacts, states: readonly NodeState[], unavailableMax: number): UpdatePlan {
   const unavailablePods: Pod[] = [];
   const availablePods: Pod[] = [];
   let missing = 0;

@@ -40,7 +40,7 @@ import { isCanaryAvailable, sizesForCanary, trialOf } from "./trial.ts";
 
 export interface DeploymentFacts {
   readonly deployment: Deployment;
-  /** Controlled by the Deployment. */
+  /** These ReplicaSets are controlled by the Deployment. */
   readonly replicaSets: readonly ReplicaSet[];
   readonly podsOf: (replicaSetUid: string) => readonly Pod[];
   readonly nowMs: number;
@@ -83,7 +83,7 @@ export function planDeployment(facts: DeploymentFacts): DeploymentPlan {
   return isRollingUpdate(deployment) ? planRollingUpdate(draft) : planRecreate(draft);
 }
 
-/** Undefined if the current template is not in a step of a canary. */
+/** Returns undefined if the current template is not in a step of a canary. */
 function planCanary(draft: Draft): DeploymentPlan | undefined {
   const { deployment } = draft.facts;
   if (rolloutGuardOf(deployment) === undefined) return undefined;
@@ -136,7 +136,7 @@ interface Draft {
   readonly facts: DeploymentFacts;
   readonly conditions: readonly DeploymentCondition[];
   readonly revisions: Revisions;
-  /** Changed ReplicaSet → the ReplicaSet on the server. */
+  /** `original` maps a changed ReplicaSet to the ReplicaSet on the server. */
   readonly original: ReadonlyMap<ReplicaSet, ReplicaSet>;
   readonly create?: ReplicaSet;
 }

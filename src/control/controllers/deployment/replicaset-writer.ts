@@ -26,7 +26,10 @@ export class ReplicaSetWriter {
     this.#of = of;
   }
 
-  /** False when the rest of the plan must not be carried out: the name is taken, or the namespace is being deleted. */
+  /**
+   * Resolves with false when the rest of the plan must not be carried out: the name is taken, or the namespace is being
+   * deleted.
+   */
   async create(key: string, deployment: Deployment, wanted: ReplicaSet, status: DeploymentStatus): Promise<boolean> {
     const name = wanted.metadata.name!;
     try {

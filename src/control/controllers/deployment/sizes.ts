@@ -154,7 +154,7 @@ function fractionOf(deployment: Deployment, replicaSet: ReplicaSet): number {
   return Math.round((replicasOf(replicaSet) * (wanted + maxSurgeOf(deployment))) / before) - replicasOf(replicaSet);
 }
 
-/** Annotated with the size of the Deployment, from which proportional scaling starts the next time. */
+/** The result is annotated with the size of the Deployment, from which proportional scaling starts the next time. */
 export function resized(deployment: Deployment, replicaSet: ReplicaSet, replicas: number): ReplicaSet {
   const annotations = {
     ...replicaSet.metadata.annotations,

@@ -22,7 +22,7 @@ export interface Trial {
 
 export const trialStateOf = ({ metadata }: ReplicaSet): string | undefined => metadata.annotations?.[trialAnnotation];
 
-/** Undefined if the current version is not on trial, or if there is no version to go back to. */
+/** Returns undefined if the current version is not on trial, or if there is no version to go back to. */
 export function trialOf(deployment: Deployment, { current, old }: Revisions): Trial | undefined {
   const guard = rolloutGuardOf(deployment);
   const state = current && trialStateOf(current);

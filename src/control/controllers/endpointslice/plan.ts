@@ -20,7 +20,7 @@ export interface SliceFacts {
   /** All slices of the Service that this controller manages. */
   readonly slices: readonly EndpointSlice[];
   readonly nodeLabels: (nodeName: string) => Readonly<Record<string, string>> | undefined;
-  /** Needed for Services that want topology hints. */
+  /** The sizes are needed for Services that want topology hints. */
   readonly zoneSizes?: ZoneSizes;
 }
 

@@ -2,7 +2,7 @@
 import { formatTime } from "#api/index.ts";
 import type { FlowSchema, FlowSchemaStatus } from "#api/types/flowcontrol.v1.ts";
 
-/** Undefined if the status is right already. */
+/** Returns undefined if the status is right already. */
 export function plannedStatus(schema: FlowSchema, hasLevel: boolean, nowMs: number): FlowSchemaStatus | undefined {
   const level = JSON.stringify(schema.spec?.priorityLevelConfiguration.name ?? "");
   const about = `This FlowSchema references the PriorityLevelConfiguration object named ${level}`;

@@ -105,7 +105,7 @@ export function hasFinalizer(node: GraphNode, finalizer: string): boolean {
   return (node.metadata.finalizers ?? []).includes(finalizer);
 }
 
-/** Deleted in the foreground: the object stays until its blocking dependents are gone. */
+/** Returns true if the object is deleted in the foreground: the object stays until its blocking dependents are gone. */
 export function isWaitingForDependents(node: GraphNode): boolean {
   return node.metadata.deletionTimestamp !== undefined && hasFinalizer(node, foregroundFinalizer);
 }

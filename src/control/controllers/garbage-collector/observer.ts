@@ -17,7 +17,7 @@ export interface ObserverOptions {
   readonly kinds: ServedKinds;
   readonly graph: OwnerGraph;
   readonly owners: OwnerStates;
-  /** Called with the uid of each object that may have to be deleted or updated. */
+  /** `wake` is called with the uid of each object that may have to be deleted or updated. */
   readonly wake: (uid: string) => void;
 }
 

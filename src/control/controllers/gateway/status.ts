@@ -81,7 +81,7 @@ export function statusOfGateway(planned: GatewayPlan["gateways"][number], { now,
 /** A limit of the API. */
 const addressesMax = 16;
 
-/** What other controllers have written stays. */
+/** The status keeps what other controllers have written. */
 export function statusOfRoute(planned: GatewayPlan["routes"][number], now: string): GatewayRoute {
   const { route, parents } = planned;
   const before = route.status?.parents ?? [];
@@ -95,7 +95,7 @@ export function statusOfRoute(planned: GatewayPlan["routes"][number], now: strin
 
 const isOwn = ({ controllerName }: RouteParentStatus): boolean => controllerName === gatewayController;
 
-/** What is wrong by the next status and was not before. */
+/** Returns what is wrong by the next status and was not before. */
 export function newProblems<T extends Gateway | GatewayRoute>(before: T, next: T): readonly Problem[] {
   const known = problemsOf(before);
   return [...problemsOf(next)].flatMap(([key, problem]) => (known.has(key) ? [] : [problem]));

@@ -24,7 +24,7 @@ export interface Order {
   readonly acme: AcmeSettings;
   readonly hosts: readonly string[];
   readonly challenge: Challenge["type"];
-  /** Those that the ACME server may ask. */
+  /** The ACME server may ask these nodes. */
   readonly nodes: readonly AskedNode[];
 }
 

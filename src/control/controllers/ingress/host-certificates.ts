@@ -8,13 +8,13 @@ export interface HostCertificateIssuer {
   /** A new authority, to be kept in a Secret. PEM. */
   createAuthority(): Promise<CertificatePair>;
   sign(authority: CertificatePair, hosts: readonly string[]): Promise<IssuedCertificate>;
-  /** What is wrong with a certificate for these hosts; undefined: nothing. */
+  /** Returns what is wrong with a certificate for these hosts; undefined: nothing. */
   problemOf(pair: CertificatePair, hosts: readonly string[]): string | undefined;
   /** The key of a new ACME account, as text. */
   createAccount(): Promise<string>;
-  /** What proves to an ACME server that a machine belongs to the account. Public. */
+  /** Resolves with what proves to an ACME server that a machine belongs to the account. Public. */
   thumbprint(account: string): Promise<string>;
-  /** Whether the node would pass the validation now. Never rejects, and takes at most two seconds. */
+  /** Resolves with whether the node would pass the validation now. Never rejects, and takes at most two seconds. */
   isAnswered(node: AskedNode, question: ChallengeQuestion): Promise<boolean>;
   /** Rejects with what the ACME server says. */
   order(
@@ -38,7 +38,7 @@ export interface ChallengeQuestion {
   readonly thumbprint: string;
 }
 
-/** PEM. */
+/** The certificate and the key are PEM. */
 export interface CertificatePair {
   readonly cert: string;
   readonly key: string;

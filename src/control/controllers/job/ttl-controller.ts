@@ -30,7 +30,7 @@ export const jobTtlController = defineController({
   }),
 });
 
-/** Undefined when the Job runs, or is to stay. */
+/** Returns undefined when the Job runs, or is to stay. */
 function finishedMs({ spec, status }: Job): number | undefined {
   if (spec?.ttlSecondsAfterFinished === undefined) return undefined;
   const ends = ["Complete", "Failed"].map((type) => findCondition(status?.conditions, type));

@@ -3,10 +3,10 @@ import type { LoadBalancerIngress, Node, Service } from "#api/types/core.v1.ts";
 import type { AddressRange } from "./pools.ts";
 
 export interface BalancerFacts {
-  /** Those for which this controller is responsible. */
+  /** This controller is responsible for these Services. */
   readonly services: readonly Service[];
   readonly nodes: readonly Node[];
-  /** Those of the nodes that can serve outsiders. */
+  /** These nodes can serve outsiders. */
   readonly eligible: readonly Node[];
   /** Names of the nodes that have ready endpoints of the Service. Only asked for policy `Local`. */
   readonly nodesWithEndpoints: (service: Service) => ReadonlySet<string>;

@@ -14,7 +14,7 @@ export function isEligible(node: Node): boolean {
   return isNodeReady(node) && !(excludeLabel in labels) && deletionTimestamp === undefined;
 }
 
-/** Whether a change concerns load balancing. Heartbeats change nodes all the time. */
+/** Returns whether a change concerns load balancing. Heartbeats change nodes all the time. */
 export function concernsAddresses(change: InformerChange<Node>): boolean {
   const usedOf = (node: Node) => [isEligible(node), addressesOf([node])];
   return change.type !== "updated" || !equalJson(usedOf(change.old), usedOf(change.object));

@@ -33,16 +33,16 @@ export class ClusterDisruption {
 
 export interface DisruptionFacts {
   readonly nodes: Iterable<Node>;
-  /** Whether the Lease of the node is late, and its kernel has not answered since. */
+  /** Returns whether the Lease of the node is late, and its kernel has not answered since. */
   readonly isSuspect: (name: string) => boolean;
-  /** Whether heartbeats of the node arrive, or its kernel answers. */
+  /** Returns whether heartbeats of the node arrive, or its kernel answers. */
   readonly isAnswering: (name: string) => boolean;
   readonly nowMs: number;
 }
 
 /**
- * Whether no node may be given up. If more than half of the nodes are silent at once, the leader itself is probably cut
- * off. If no node is ready, pods have no other place. Nodes that were given up long ago do not count.
+ * Returns whether no node may be given up. If more than half of the nodes are silent at once, the leader itself is
+ * probably cut off. If no node is ready, pods have no other place. Nodes that were given up long ago do not count.
  */
 export function isDisrupted({ nodes, isSuspect, isAnswering, nowMs }: DisruptionFacts): boolean {
   let count = 0;

@@ -13,7 +13,7 @@ export interface HealthFacts {
 }
 
 export interface HealthPlan {
-  /** Undefined if the conditions stay as they are. */
+  /** `conditions` is undefined if the conditions stay as they are. */
   readonly conditions: NodeCondition[] | undefined;
   /** Time until the next heartbeat is late, or until the grace period ends. */
   readonly checkAfterMs: number | undefined;

@@ -26,7 +26,10 @@ export interface Silence {
   readonly silentForMs: number;
   /** After a longer silence the conditions of the node become Unknown. */
   readonly graceMs: number;
-  /** Whether this server has seen a heartbeat arrive. False at first, also for nodes that are silent for long. */
+  /**
+   * `hasHeartbeat` says whether this server has seen a heartbeat arrive. False at first, also for nodes that are silent
+   * for long.
+   */
   readonly hasHeartbeat: boolean;
 }
 

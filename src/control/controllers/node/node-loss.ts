@@ -41,7 +41,7 @@ export interface SilentNode extends Silence {
   readonly probe?: KubeletProbe | undefined;
 }
 
-/** Whether the node must be taken for dead. */
+/** Returns whether the node must be taken for dead. */
 export function isLost({ silentForMs, graceMs, probe }: SilentNode): boolean {
   if (silentForMs < graceMs) return false;
   if (probe === undefined || silentForMs >= silenceMsMax.accepted) return true;
@@ -49,7 +49,7 @@ export function isLost({ silentForMs, graceMs, probe }: SilentNode): boolean {
   return answer === "none" ? unansweredForMs >= graceMs : silentForMs >= Math.max(graceMs, silenceMsMax[answer]);
 }
 
-/** Whether the pods of the node no longer count as ready. */
+/** Returns whether the pods of the node no longer count as ready. */
 export function arePodsUnknown(node: SilentNode): boolean {
   return isLost(node) || node.silentForMs >= Math.max(node.graceMs, podsReadyMs);
 }
@@ -63,7 +63,7 @@ export interface NodeLossFacts {
   readonly nowMs: number;
 }
 
-/** Whether the taint for the missing readiness gets the effect NoExecute. */
+/** Returns whether the taint for the missing readiness gets the effect NoExecute. */
 export function isGivenUp({ node, silent, isDisrupted, nowMs }: NodeLossFacts): boolean {
   const ready = findCondition(node.status?.conditions, "Ready")?.status;
   if (ready !== "False" && ready !== "Unknown") return false;
@@ -76,7 +76,7 @@ export function isGivenUp({ node, silent, isDisrupted, nowMs }: NodeLossFacts): 
   return isKnown ? isLost(silent) : taintedForMs(node, "NoExecute", nowMs) !== undefined;
 }
 
-/** Whether the node was given up so long ago that it has lost its pods. It stays given up until it is ready. */
+/** Returns whether the node was given up so long ago that it has lost its pods. It stays given up until it is ready. */
 export function isSettled(node: Node, nowMs: number): boolean {
   return (taintedForMs(node, "NoExecute", nowMs) ?? 0) >= settledMs;
 }

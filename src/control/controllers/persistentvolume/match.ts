@@ -8,7 +8,7 @@ import {
 } from "#api/index.ts";
 import type { ObjectReference, PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 
-/** Set by the scheduler: the node of the first pod that uses the claim. */
+/** The scheduler sets this annotation to the node of the first pod that uses the claim. */
 export const selectedNodeAnnotation = "volume.kubernetes.io/selected-node";
 export const boundByControllerAnnotation = "pv.kubernetes.io/bound-by-controller";
 export const bindCompletedAnnotation = "pv.kubernetes.io/bind-completed";
@@ -20,7 +20,7 @@ export const provisionerAnnotations = [
 export const copyFromAnnotation = "local.kubun.dev/copy-from";
 const betaClassAnnotation = "volume.beta.kubernetes.io/storage-class";
 
-/** Empty if the claim wants no class. */
+/** The result is empty if the claim wants no class. */
 export function classNameOf({ metadata, spec }: PersistentVolumeClaim | PersistentVolume): string {
   return metadata.annotations?.[betaClassAnnotation] ?? spec?.storageClassName ?? "";
 }
@@ -58,7 +58,7 @@ export function accepts(volume: PersistentVolume, claim: PersistentVolumeClaim):
   return mismatchOf(volume, claim) === undefined;
 }
 
-/** Why the claim cannot have the volume, even if it names it. */
+/** Says why the claim cannot have the volume, even if it names it. */
 export function mismatchOf(volume: PersistentVolume, claim: PersistentVolumeClaim): string | undefined {
   const { accessModes = [], resources, volumeMode = "Filesystem", volumeAttributesClassName = "" } = claim.spec ?? {};
   const wanted = tryParseQuantity(resources?.requests?.["storage"] ?? "0") ?? zeroQuantity;

@@ -9,7 +9,7 @@ export interface PodGcFacts {
   readonly hasNode: (name: string) => boolean;
   /** A user has marked the node as permanently down with the taint `node.kubernetes.io/out-of-service`. */
   readonly isOutOfService: (nodeName: string) => boolean;
-  /** How long a node of this name has been missing. */
+  /** Says how long a node of this name has been missing. */
   readonly missingForMs: (nodeName: string) => number;
   readonly quarantineMs: number;
   /** 0 means no limit. */
@@ -21,7 +21,7 @@ export interface PodGcPlan {
   readonly orphaned: readonly Pod[];
   /** Deleted pods on a node that is out of service, where no kubelet confirms the end. */
   readonly abandoned: readonly Pod[];
-  /** Deleted before they had a node, so no kubelet confirms the end. */
+  /** These pods were deleted before they had a node, so no kubelet confirms the end. */
   readonly unscheduled: readonly Pod[];
   /** The oldest finished pods beyond the number to keep. */
   readonly surplus: readonly Pod[];

@@ -32,7 +32,7 @@ export class CordonedPods<T extends KubeObject> {
     });
   }
 
-  /** 0 for owners without the annotation. */
+  /** The result is 0 for owners without the annotation. */
   countOf(owner: T): number {
     if (!isReplacing(owner)) return 0;
     const { pods, nodes } = this.#informers;

@@ -18,7 +18,7 @@ export interface ReplicaSetFacts {
   readonly counts: PodCounts;
   /** Pods that are replaced before their eviction (`cordoned-pods.ts`). Default: none. */
   readonly leaving?: number;
-  /** Empty unless there are too many pods. */
+  /** `owned` is empty unless there are too many pods. */
   readonly owned: readonly Pod[];
   /** Pods of all ReplicaSets of the same Deployment, this one included. */
   readonly related: () => readonly Pod[];

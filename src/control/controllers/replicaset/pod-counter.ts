@@ -34,8 +34,8 @@ export class PodCounter {
   }
 
   /**
-   * Undefined if the selector does not match some of the pods, which have to be released. All ready pods count as
-   * available.
+   * Returns undefined if the selector does not match some of the pods, which have to be released. All ready pods count
+   * as available.
    */
   countsOf({ metadata: { uid }, spec }: ReplicaSet): PodCounts | undefined {
     const selector = selectorFromLabelSelector(spec?.selector);

@@ -23,7 +23,7 @@ export function rankForDeletion(pods: readonly Pod[], related: readonly Pod[], n
 
 interface RankedPod {
   readonly pod: Pod;
-  /** Compared one after the other. The pod with the smaller number is deleted first. */
+  /** The ranks are compared one after the other. The pod with the smaller number is deleted first. */
   readonly ranks: readonly number[];
   readonly tieBreak: string;
 }

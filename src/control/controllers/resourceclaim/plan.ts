@@ -51,7 +51,7 @@ export function isPodDone(pod: Pod): boolean {
 }
 
 export interface ClaimPlan {
-  /** Undefined if it stays as it is. */
+  /** `status` is undefined if it stays as it is. */
   readonly status?: ResourceClaimStatus;
   /** The claim has no devices any more, so its finalizer can be removed. */
   readonly isReleased: boolean;

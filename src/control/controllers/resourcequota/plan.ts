@@ -39,7 +39,7 @@ export function kindsOf({ spec }: ResourceQuota): readonly CountedKind[] {
   return [...known, ...others.filter(isNew)];
 }
 
-/** Undefined if the status is right already. */
+/** Returns undefined if the status is right already. */
 export function plannedStatus(
   { spec, status }: ResourceQuota,
   objects: readonly CountedObject[],

@@ -51,7 +51,7 @@ function missedDeadline({ metadata, spec, status }: Deployment): string | undefi
   return isMissed ? `it has made no progress for ${spec?.progressDeadlineSeconds} seconds` : undefined;
 }
 
-/** Compared with the old version, so that a database that is down for both takes nothing back. */
+/** The errors are compared with the old version, so that a database that is down for both takes nothing back. */
 function excessErrors({ trial, inStep, recent }: TrialFacts): string | undefined {
   if (inStep.newResponses < responsesMin) return undefined;
   const percent = (100 * inStep.newErrors) / inStep.newResponses;

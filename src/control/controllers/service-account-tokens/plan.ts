@@ -19,7 +19,7 @@ export function isComplete(secret: Secret, account: ServiceAccount, present: Pre
   return isHis && !!data["namespace"] && data["ca.crt"] === base64(present.rootCa) && hasToken(secret, present);
 }
 
-/** Whether the Secret has a token of the present key. Such a token stays as it is. */
+/** Returns whether the Secret has a token of the present key. Such a token stays as it is. */
 export function hasToken({ data = {} }: Secret, { tokenKeyId }: Present): boolean {
   const token = data["token"];
   return !!token && (tokenKeyId === undefined || keyIdOf(atob(token)) === tokenKeyId);

@@ -21,7 +21,7 @@ export class GuardedDeployments {
     this.services.addIndex(byNamespace, namespaceIndex);
   }
 
-  /** Those whose pods the Service with this key selects. */
+  /** Returns the Deployments whose pods the Service with this key selects. */
   behind(serviceKey: string): readonly Deployment[] {
     const service = this.services.get(serviceKey);
     if (service === undefined) return [];

@@ -23,7 +23,7 @@ interface ServiceLog {
   readonly counts: readonly Arrival<TrafficCounts>[];
 }
 
-/** A proxy that has not reported for so long is dead. A living one removes its report when the traffic ends. */
+/** A proxy that has not reported for this long is dead. A living one removes its report when the traffic ends. */
 const silentMs = 10 * trafficReportMs;
 const keptMs = 10 * 60_000;
 
@@ -46,7 +46,7 @@ export class TrafficLog {
     return living.length === 0 ? 0 : Math.max(rate, 0.001);
   }
 
-  /** What was reported since this time, at most in the last ten minutes. */
+  /** Returns what was reported since this time, at most in the last ten minutes. */
   sum(services: readonly string[], sinceMs = Number.NEGATIVE_INFINITY): TrafficCounts {
     const counts = services.flatMap((each) => this.#services.get(each)?.counts ?? []);
     return counts.reduce((sum, { atMs, value }) => (atMs >= sinceMs ? sumOfTraffic(sum, value) : sum), noTraffic);

@@ -7,9 +7,9 @@ import { controllerOf, selectorMatches, type KubeObject, type Selector } from "#
 export interface Claim<T extends KubeObject> {
   /** Controlled by the owner and selected, also while they are being deleted. */
   readonly owned: readonly T[];
-  /** Selected, and without a controller. */
+  /** These objects are selected, and have no controller. */
   readonly adopt: readonly T[];
-  /** Controlled by the owner, no longer selected. */
+  /** These objects are controlled by the owner, but no longer selected. */
   readonly release: readonly T[];
 }
 

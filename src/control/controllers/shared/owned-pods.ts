@@ -18,7 +18,7 @@ import type { PodControl } from "./pod-control.ts";
 export interface OwnedPods<T extends KubeObject> {
   /** Without pods that this controller has deleted, although the informer does not show it yet. */
   of(key: string, owner: T): Promise<readonly Pod[]>;
-  /** Whether the owner would adopt pods now. */
+  /** Returns whether the owner would adopt pods now. */
   hasOrphans(owner: T): boolean;
   /** Keys of the controller of the pod, or else of all owners that may adopt it. */
   keysFor(pod: Pod): string[];

@@ -27,7 +27,7 @@ export const revisionPermission: PolicyRule = {
 export interface RevisionsOfWorkload {
   /** The revision of the current template. */
   readonly update: ControllerRevision;
-  /** `update` included. */
+  /** The list includes `update`. */
   readonly all: readonly ControllerRevision[];
 }
 
@@ -73,7 +73,7 @@ export function createRevisionHistory<T extends Workload>(of: {
     return [...claim.owned, ...changed.filter((each) => isControlledBy(each, owner))];
   }
 
-  /** Undefined when another object has the name. */
+  /** Resolves with undefined when another object has the name. */
   async function create(owner: T, wanted: ControllerRevision): Promise<ControllerRevision | undefined> {
     try {
       return await client.create(controllerRevisions, wanted);

@@ -10,7 +10,7 @@ import { isPodTerminal } from "./pods.ts";
 
 export const headlessLabel = "service.kubernetes.io/headless";
 
-/** Undefined for Services whose endpoints are not managed by controllers. */
+/** Returns undefined for Services whose endpoints are not managed by controllers. */
 export const endpointsSelector = (service: Service): Selector | undefined =>
   hasManagedEndpoints(service) ? selectorFromLabels(service.spec!.selector) : undefined;
 

@@ -7,7 +7,7 @@ import type { Client, DeleteOptions, ResourceReference } from "#api/client/index
 
 export { ifFound } from "#api/client/index.ts";
 
-/** Undefined when the object has changed since it was read, or is gone. */
+/** Resolves with undefined when the object has changed since it was read, or is gone. */
 export async function unlessChanged<T>(write: Promise<T>): Promise<T | undefined> {
   try {
     return await write;

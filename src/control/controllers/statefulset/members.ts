@@ -14,7 +14,7 @@ const podIndexLabel = "apps.kubernetes.io/pod-index";
 export const replicasOf = ({ spec }: StatefulSet): number => spec?.replicas ?? 1;
 export const startOf = ({ spec }: StatefulSet): number => spec?.ordinals?.start ?? 0;
 
-/** Undefined if the name does not belong to the StatefulSet. */
+/** Returns undefined if the name does not belong to the StatefulSet. */
 export function ordinalOf(statefulSet: StatefulSet, pod: Pod): number | undefined {
   const prefix = `${statefulSet.metadata.name}-`;
   const name = pod.metadata.name ?? "";

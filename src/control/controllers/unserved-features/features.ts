@@ -8,7 +8,7 @@ export interface UnservedFeature {
   readonly resource: ResourceReference<KubeObject>;
   /** The part that gives the feature unless `--disable` names it. Absent: kubun does not have the feature. */
   readonly part: string | undefined;
-  /** Whether the object asks for the feature, and no other program has taken care of it. */
+  /** Returns whether the object asks for the feature, and no other program has taken care of it. */
   isWaiting(object: KubeObject): boolean;
   /** What the user notices. */
   readonly effect: string;

@@ -40,7 +40,7 @@ async function warningsOf(client: Client, { spec = {} }: ValidatingAdmissionPoli
   return typeWarnings(spec, await typesOf(namedResources(spec, resources)), params?.type);
 }
 
-/** Undefined for resources of other API servers, whose types are unknown here. */
+/** Resolves with undefined for resources of other API servers, whose types are unknown here. */
 async function typeOfResource(client: Client, { group, version, kind, plural }: DiscoveredResource) {
   const builtIn = typeOfKind({ group, version, kind });
   if (builtIn) return builtIn;

@@ -12,7 +12,7 @@ export interface WeightedResource {
 export interface ShapePoint {
   /** The unit is per cent. */
   readonly utilization: number;
-  /** 0 to 10. */
+  /** A score is between 0 and 10. */
   readonly score: number;
 }
 

@@ -14,7 +14,7 @@ import { podName, type SchedulerContext } from "./context.ts";
 
 export interface Reservation {
   readonly node: NodeInfo;
-  /** Undefined if the pod's claims have their volumes already. */
+  /** `volumes` is undefined if the pod's claims have their volumes already. */
   readonly volumes: VolumePlan | undefined;
 }
 

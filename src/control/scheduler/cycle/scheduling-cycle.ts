@@ -43,7 +43,7 @@ export class SchedulingCycle {
     else failures.handle(next, decision);
   }
 
-  /** Undefined after an error: a pod that cannot be understood must not hold up the others. */
+  /** Returns undefined after an error: a pod that cannot be understood must not hold up the others. */
   decide(info: PodInfo): Decision | undefined {
     const { world, engines, counts } = this.#context;
     try {

@@ -223,7 +223,7 @@ class Search {
     );
   }
 
-  /** Whether capacity and counters suffice. */
+  /** Returns whether capacity and counters suffice. */
   #hasCapacity({ device, consumption }: PickedDevice): boolean {
     if (isShared(device)) {
       const same = this.#picked.filter((each) => each.device === device);

@@ -12,7 +12,7 @@ import type { CapacityRequestPolicy, CapacityRequirements, Device, DeviceCapacit
 /** Amounts by name of the capacity. */
 export type Consumption = ReadonlyMap<string, Quantity>;
 
-/** Undefined if the device has too little capacity, or its policy does not permit the amount. */
+/** Returns undefined if the device has too little capacity, or its policy does not permit the amount. */
 export function consumptionOf(device: Device, { requests = {} }: CapacityRequirements = {}): Consumption | undefined {
   const { capacity = {} } = device;
   if (Object.keys(requests).some((name) => !Object.hasOwn(capacity, name))) return undefined;
@@ -26,7 +26,7 @@ export function consumptionOf(device: Device, { requests = {} }: CapacityRequire
   return consumption;
 }
 
-/** Whether the device has capacity for `more` beside what is `taken`. */
+/** Returns whether the device has capacity for `more` beside what is `taken`. */
 export function hasRoom({ capacity = {} }: Device, taken: readonly Consumption[], more: Consumption): boolean {
   return [...more].every(([name, { nanos }]) => {
     const total = taken.reduce((sum, each) => sum + (each.get(name)?.nanos ?? 0n), nanos);

@@ -16,7 +16,7 @@ interface PendingAllocation {
 
 interface DeviceUser {
   readonly claim: string;
-  /** Absent if the claim has the whole device. */
+  /** `share` is absent if the claim has the whole device. */
   readonly share: Consumption | undefined;
 }
 
@@ -85,7 +85,7 @@ export class ClaimCache {
     this.#update(key);
   }
 
-  /** Undefined if the device is free. */
+  /** Returns undefined if the device is free. */
   usageOf(device: string): DeviceUsage | undefined {
     const users = this.#users.get(device);
     return users && { isTaken: users.some((each) => !each.share), shares: users.flatMap((each) => each.share ?? []) };

@@ -15,7 +15,7 @@ export interface DeviceLister extends DeviceFacts {
   readonly changesSince: (mark: number) => DeviceChanges;
 }
 
-/** Whether the ResourceClaim controller has created all claims from templates. */
+/** Returns whether the ResourceClaim controller has created all claims from templates. */
 export function areClaimsMade(pod: Pod): boolean {
   return !pod.spec?.resourceClaims?.some((each) => isClaimToBeMade(pod, each));
 }
@@ -24,7 +24,7 @@ export function claimsOf(pod: Pod, devices: DeviceLister): readonly ResourceClai
   return resourceClaimKeys(pod).flatMap((key) => devices.resourceClaim(key) ?? []);
 }
 
-/** Why no node fits until the claims change. */
+/** Says why no node fits until the claims change. */
 export function whyResourceClaimsBlock(pod: Pod, devices: DeviceLister): string | undefined {
   const { namespace, name: podName } = pod.metadata;
   if (!areClaimsMade(pod)) return `pod "${namespace}/${podName}": ResourceClaim not created yet`;

@@ -8,7 +8,7 @@ export interface ConstrainedDevice {
   readonly device: PooledDevice;
 }
 
-/** Whether the claim may get the device `next` in addition to the others. */
+/** Returns whether the claim may get the device `next` in addition to the others. */
 export function isAllowed(
   constraint: DeviceConstraint,
   others: readonly ConstrainedDevice[],

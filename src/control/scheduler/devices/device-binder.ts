@@ -12,7 +12,7 @@ import { ClaimWriter } from "./claim-writer.ts";
 import { allocationsOn, areClaimsMade, claimsOf, type DeviceLister } from "./claims.ts";
 import { DeviceState, type DeviceHandlers } from "./device-state.ts";
 
-/** Upstream's bindingTimeout. */
+/** The value is upstream's bindingTimeout. */
 const readyTimeoutMs = 600_000;
 
 export class DeviceBinder {
@@ -27,7 +27,7 @@ export class DeviceBinder {
       readonly client: Client;
       readonly world: World;
       readonly informers: InformerSet;
-      /** Whether nodes offer this extended resource themselves, through a device plugin. */
+      /** Returns whether nodes offer this extended resource themselves, through a device plugin. */
       readonly isCounted: (resource: string) => boolean;
     },
   ) {
@@ -42,7 +42,9 @@ export class DeviceBinder {
     return this.#state.lister;
   }
 
-  /** Whether the ResourceClaim controller has yet to create claims for the pod, or the informer to show them. */
+  /**
+   * Returns whether the ResourceClaim controller has yet to create claims for the pod, or the informer to show them.
+   */
   isAwaitingClaims(pod: Pod): boolean {
     const classes = [...this.#state.classes.list()];
     const isOfClass = (name: string) => classOfResource(name, classes) && !this.#isCounted(name);

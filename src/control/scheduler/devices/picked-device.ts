@@ -22,6 +22,6 @@ export interface RequestOption {
   readonly count: number;
   /** The devices are in the order in which they are tried. */
   readonly devices: readonly PooledDevice[];
-  /** What the request would take of the device; undefined if it does not select the device. */
+  /** Returns what the request would take of the device; undefined if it does not select the device. */
   readonly suits: (device: PooledDevice) => Consumption | undefined;
 }

@@ -10,7 +10,7 @@ import type { Counter, Device, ResourceSlice } from "#api/types/resource.v1.ts";
 export type Amounts = ReadonlyMap<string, bigint>;
 
 export interface PooledDevice {
-  /** `driver/pool/device`. */
+  /** The form is `driver/pool/device`. */
   readonly id: string;
   readonly driver: string;
   readonly pool: Pool;
@@ -36,13 +36,13 @@ export interface PoolAtNode {
 }
 
 export class Pool {
-  /** `driver/pool`. */
+  /** The form is `driver/pool`. */
   readonly id: string;
   /** Why none of its devices can be allocated. */
   readonly problem: "updating" | "invalid" | undefined;
   readonly devices: readonly PooledDevice[];
   readonly counters: Amounts;
-  /** Whether some of its devices must be prepared before a pod can be bound (KEP-5007). */
+  /** `isRemote` says whether some of its devices must be prepared before a pod can be bound (KEP-5007). */
   readonly isRemote: boolean;
   /** Slices are missing and the pool has counters, so any node may still get devices that use them. */
   readonly isIncomplete: boolean;
@@ -69,7 +69,7 @@ export class Pool {
     return this.#local.keys();
   }
 
-  /** Whether a change may concern other nodes than `nodeNames`. */
+  /** Returns whether a change may concern other nodes than `nodeNames`. */
   get isShared(): boolean {
     return this.#shared.length > 0 || this.isIncomplete;
   }

@@ -22,7 +22,7 @@ const results = new WeakMap<
 /** Text: why the expression cannot be evaluated. */
 type SelectorResult = boolean | string;
 
-/** Whether all selectors match the device. Text: which selector failed, and why. */
+/** Returns whether all selectors match the device. Text: which selector failed, and why. */
 export function select(selectors: readonly DeviceSelector[] = [], device: PooledDevice): SelectorResult {
   for (const [index, { cel }] of selectors.entries()) {
     const result = resultOn(cel?.expression ?? "", device);

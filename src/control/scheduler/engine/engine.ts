@@ -179,8 +179,8 @@ export class Engine {
   }
 
   /**
-   * Whether an event on one node may have made a refused pod schedulable. If all plugins that refused the pod depend on
-   * single nodes only, this node decides: the pod must fit there now, or be able to preempt there.
+   * Returns whether an event on one node may have made a refused pod schedulable. If all plugins that refused the pod
+   * depend on single nodes only, this node decides: the pod must fit there now, or be able to preempt there.
    */
   mayFitAfterEvent(pod: PodInfo, node: NodeInfo, refusedBy: ReadonlySet<PluginName>): boolean {
     for (const plugin of refusedBy) if (!this.#nodeOnly.has(plugin)) return true;

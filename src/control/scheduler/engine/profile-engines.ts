@@ -25,7 +25,7 @@ export class ProfileEngines {
     return [...this.#byName.keys()];
   }
 
-  /** Whether one of the profiles is responsible for the pod, and the pod is not being deleted. */
+  /** Returns whether one of the profiles is responsible for the pod, and the pod is not being deleted. */
   has(pod: Pod): boolean {
     return this.#byName.has(schedulerNameOf(pod)) && !pod.metadata.deletionTimestamp;
   }

@@ -12,7 +12,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 
 export interface NodeExplanation {
   readonly node: string;
-  /** Absent if the pod does not fit. */
+  /** `score` is absent if the pod does not fit. */
   readonly score?: number;
   /** The reasons of all plugins, not only of the first that refuses. */
   readonly failures: readonly FilterFailure[];

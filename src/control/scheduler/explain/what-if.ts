@@ -12,7 +12,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 export interface WhatIfOptions {
   readonly listers: Listers;
   readonly nodes: Iterable<Node>;
-  /** Those that have a node take room on it. */
+  /** Pods that have a node take room on it. */
   readonly pods: Iterable<Pod>;
   /** The default is the profiles of a scheduler without a configuration. */
   readonly profiles?: readonly Profile[] | undefined;

@@ -27,7 +27,7 @@ export interface Extender {
 export type CallExtender = (url: string, body: unknown, timeoutMs: number) => Promise<unknown>;
 
 export interface ExtenderChoice {
-  /** Undefined if the extenders left no node. */
+  /** `nodeName` is undefined if the extenders left no node. */
   readonly nodeName: string | undefined;
   /** Reasons for removed nodes, with the number of nodes. */
   readonly reasons: ReadonlyMap<string, number>;
@@ -96,7 +96,7 @@ export class ExtenderClients {
     return remaining;
   }
 
-  /** Whether an extender has bound the pod. */
+  /** Resolves with whether an extender has bound the pod. */
   async bind(info: PodInfo, nodeName: string): Promise<boolean> {
     const { name, namespace, uid } = info.pod.metadata;
     let isBound = false;

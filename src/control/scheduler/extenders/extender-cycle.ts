@@ -91,7 +91,7 @@ export class ExtenderCycle {
     );
   }
 
-  /** Undefined if an extender fails that may not be ignored. */
+  /** Resolves with undefined if an extender fails that may not be ignored. */
   async #ask<T>({ uid, pod }: PodInfo, ask: () => Promise<T>): Promise<T | undefined> {
     const { world, counts } = this.#context;
     this.#pending.add(uid);

@@ -8,7 +8,7 @@ export interface PodGroupLister {
   readonly group: (key: string) => PodGroup | undefined;
   /** Pods that name the group and are not terminating. */
   readonly members: (key: string) => readonly Pod[];
-  /** Whether the pod has a node, assumed pods included. */
+  /** Returns whether the pod has a node, assumed pods included. */
   readonly isPlaced: (pod: Pod) => boolean;
 }
 

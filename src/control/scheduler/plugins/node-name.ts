@@ -1,6 +1,6 @@
 import type { Plugin } from "./plugin.ts";
 
-/** `spec.nodeName`. */
+/** This plugin checks `spec.nodeName`. */
 export const nodeName: Plugin = {
   name: "NodeName",
   events: ["nodeAdded"],

@@ -85,7 +85,7 @@ export type Filter = (node: NodeInfo) => FilterStatus | undefined;
 
 export interface FilterStatus {
   readonly reasons: readonly string[];
-  /** Whether the node could fit after other pods have left it. */
+  /** `isResolvable` says whether the node could fit after other pods have left it. */
   readonly isResolvable: boolean;
 }
 

@@ -56,8 +56,8 @@ export function onShape(shape: readonly ShapePoint[], utilization: number): numb
 }
 
 /**
- * Whether the pod brings the use of resources closer together or further apart: 75 if it changes nothing, up to 100 and
- * down to 50.
+ * Returns whether the pod brings the use of resources closer together or further apart: 75 if it changes nothing, up to
+ * 100 and down to 50.
  */
 export function balanceScore(
   resources: readonly WeightedResource[],

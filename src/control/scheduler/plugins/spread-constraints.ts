@@ -20,20 +20,20 @@ export interface SpreadConstraint {
   readonly maxSkew: number;
   readonly minDomains: number;
   readonly selector: Selector;
-  /** Equal for constraints that count the same pods of a namespace. */
+  /** The key is equal for constraints that count the same pods of a namespace. */
   readonly selectorKey: string;
   readonly matchesSelf: boolean;
-  /** Whether the pods and the domain of a node count (`nodeAffinityPolicy`, `nodeTaintsPolicy`). */
+  /** `includes` says whether the pods and the domain of a node count (`nodeAffinityPolicy`, `nodeTaintsPolicy`). */
   readonly includes: NodeTest;
-  /** Equal for constraints with the same `includes`. */
+  /** The key is equal for constraints with the same `includes`. */
   readonly includesKey: string;
 }
 
 export interface SpreadConstraints {
   readonly constraints: readonly SpreadConstraint[];
   /**
-   * Whether nodes without one of the topology labels are ignored. The default constraints of the system do not ignore
-   * them.
+   * `needsAllKeys` says whether nodes without one of the topology labels are ignored. The default constraints of the
+   * system do not ignore them.
    */
   readonly needsAllKeys: boolean;
 }

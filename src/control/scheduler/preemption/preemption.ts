@@ -29,7 +29,7 @@ export const harmParts = 5;
 
 export type Budgets = (namespace: string) => Iterable<PodDisruptionBudget>;
 
-/** Why the pod may not preempt others, in upstream's words; undefined if it may. */
+/** Says why the pod may not preempt others, in upstream's words; undefined if it may. */
 export function whyNotEligible({ pod, template }: PodInfo, nominated: NodeInfo | undefined): string | undefined {
   if (pod.spec?.preemptionPolicy === "Never") return "not eligible due to preemptionPolicy=Never.";
   for (const other of nominated?.pods ?? []) {
@@ -46,7 +46,7 @@ function isBeingPreempted({ pod, template }: PodInfo): boolean {
 }
 
 /**
- * Whether pods that were preempted for one of these are still terminating. Until they are gone, nothing else is
+ * Returns whether pods that were preempted for one of these are still terminating. Until they are gone, nothing else is
  * preempted, and the room is kept.
  */
 export function awaitsVictims(pods: readonly PodInfo[], cluster: ClusterState): boolean {

@@ -6,7 +6,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { SchedulerContext } from "../cycle/context.ts";
 
 type Context = Pick<SchedulerContext, "cluster" | "queue" | "loop" | "engines" | "onEvents"> & {
-  /** Whether the pod is neither in the queue nor placed, because extenders are being asked. */
+  /** Returns whether the pod is neither in the queue nor placed, because extenders are being asked. */
   readonly isWithExtenders: (uid: string) => boolean;
 };
 

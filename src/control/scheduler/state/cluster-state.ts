@@ -12,7 +12,7 @@ import { PodTemplates, type PodInfo } from "./pod-template.ts";
 /** A change after which a refused pod may fit. */
 export interface ClusterEvent {
   readonly type: ClusterEventType;
-  /** Absent if the change is not about one node. */
+  /** `node` is absent if the change is not about one node. */
   readonly node?: NodeInfo;
   readonly pod?: PodInfo;
 }

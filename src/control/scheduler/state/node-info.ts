@@ -5,7 +5,7 @@ import { add, isExtended, parseResources, type Resources } from "./resources.ts"
 
 export class NodeInfo {
   readonly name: string;
-  /** Set by the engine's `Slots`. */
+  /** The engine's `Slots` sets the slot. */
   slot: number | undefined;
   #node: Node | undefined;
   #allocatable: Resources = new Map();
@@ -20,7 +20,7 @@ export class NodeInfo {
     this.name = name;
   }
 
-  /** Undefined if only pods of the node are known. */
+  /** Returns undefined if only pods of the node are known. */
   get node(): Node | undefined {
     return this.#node;
   }

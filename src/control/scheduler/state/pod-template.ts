@@ -33,11 +33,11 @@ export interface PodTemplate extends PodRequests {
   readonly images: readonly string[];
   /** Names of the extended resources that the pod requests. */
   readonly extendedResources: readonly string[];
-  /** Equal for templates with the same requests and priority. */
+  /** The key is equal for templates with the same requests and priority. */
   readonly roomKey: string;
-  /** Equal for templates with the same images. */
+  /** The key is equal for templates with the same images. */
   readonly imagesKey: string;
-  /** Equal for templates with the same node selector, node affinity and tolerations. */
+  /** The key is equal for templates with the same node selector, node affinity and tolerations. */
   readonly nodesKey: string;
 }
 
@@ -120,7 +120,7 @@ function inputsOf(pod: Pod, controller: OwnerReference | undefined): unknown {
   ];
 }
 
-/** What the status says about the resources that the pod holds. Undefined for nearly all pods. */
+/** Returns what the status says about the resources that the pod holds. Undefined for nearly all pods. */
 function statusInputs({ spec, status }: Pod): unknown {
   if (!status) return undefined;
   const mappings = status.extendedResourceClaimStatus?.requestMappings;

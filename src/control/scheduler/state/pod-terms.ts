@@ -17,7 +17,7 @@ export interface LabelledPod {
 export type NamespaceLabels = (namespace: string) => Labels;
 
 export interface PodTerm {
-  /** Equal for terms that are equal apart from their weight. */
+  /** The key is equal for terms that are equal apart from their weight. */
   readonly key: string;
   readonly topologyKey: string;
   /** 1 for required terms. */

@@ -29,7 +29,7 @@ export class WorkloadSelectors {
     this.#known = new WeakMap();
   }
 
-  /** Undefined if no Service selects the pod and no workload owns it. */
+  /** Returns undefined if no Service selects the pod and no workload owns it. */
   selectorOf(template: PodTemplate): Selector | undefined {
     let known = this.#known.get(template);
     if (!known) this.#known.set(template, (known = { selector: this.#find(template) }));

@@ -34,14 +34,14 @@ export function claimKeys({ metadata, spec }: Pod): readonly string[] {
   return keys ?? none;
 }
 
-/** Whether the pod names disks directly, without a claim. */
+/** Returns whether the pod names disks directly, without a claim. */
 export function hasDisks({ spec }: Pod): boolean {
   return (spec?.volumes ?? []).some(
     (each) => each.gcePersistentDisk ?? each.awsElasticBlockStore ?? each.iscsi ?? each.rbd,
   );
 }
 
-/** Why no node fits until the claims change. */
+/** Says why no node fits until the claims change. */
 export function whyClaimsBlock(pod: Pod, storage: StorageLister): string | undefined {
   for (const volume of pod.spec?.volumes ?? []) {
     const [key] = claimKeys({ ...pod, spec: { containers: [], volumes: [volume] } });
@@ -69,7 +69,7 @@ export function isBound({ spec, metadata }: PersistentVolumeClaim): boolean {
   return Boolean(spec?.volumeName) && metadata.annotations?.[bindCompleted] !== undefined;
 }
 
-/** Whether the claim gets its volume only after a node is chosen for the pod. */
+/** Returns whether the claim gets its volume only after a node is chosen for the pod. */
 export function waitsForNode({ spec }: PersistentVolumeClaim, storage: StorageLister): boolean {
   const storageClass = storage.storageClass(spec?.storageClassName ?? "");
   return storageClass?.volumeBindingMode === "WaitForFirstConsumer" && !spec?.volumeName;

@@ -19,7 +19,7 @@ import type { PodInfo } from "../state/pod-template.ts";
 import { isBound, selectedNode, type StorageLister } from "./claims.ts";
 import { reachOf, volumePlanner, type VolumePlan } from "./volume-plan.ts";
 
-/** Upstream's bindTimeoutSeconds. */
+/** The value is upstream's bindTimeoutSeconds. */
 const bindTimeoutMs = 600_000;
 const boundByController = "pv.kubernetes.io/bound-by-controller";
 

@@ -156,7 +156,7 @@ class UnboundClaim {
     return (local && other ? (compareCandidates(local, other) < 0 ? local : other) : (local ?? other))?.volume;
   }
 
-  /** Why no volume can be provisioned for the node. */
+  /** Says why no volume can be provisioned for the node. */
   whyNotProvisionedFor(node: Node): string | undefined {
     const { name, labels = {} } = node.metadata;
     const { provisioner, allowedTopologies: terms = [] } = this.#storageClass ?? {};

@@ -17,7 +17,7 @@ interface EditorProps {
   readonly text: string;
   /** If `onChange` is absent, the text cannot be changed. */
   readonly onChange?: ((text: string) => void) | undefined;
-  /** Called at Ctrl+Enter and Ctrl+S. */
+  /** `onSubmit` is called at Ctrl+Enter and Ctrl+S. */
   readonly onSubmit: () => void;
 }
 

@@ -19,7 +19,7 @@ export class LogStreams {
   readonly #streams = new Map<string, Stream>();
   readonly #arrived: (readonly LogLine[])[] = [];
 
-  /** Why one of the logs cannot be read at present. */
+  /** Says why one of the logs cannot be read at present. */
   get error(): unknown {
     return [...this.#streams.values()].find(({ error }) => error)?.error;
   }

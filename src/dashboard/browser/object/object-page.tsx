@@ -166,7 +166,7 @@ function Common({ object }: ViewProps) {
   );
 }
 
-/** Whether `True` is good depends on the type, so conditions have no colour. */
+/** Returns whether `True` is good depends on the type, so conditions have no colour. */
 function Conditions({ conditions }: { readonly conditions: readonly ConditionLike[] }) {
   return (
     <Card title={t.conditions}>

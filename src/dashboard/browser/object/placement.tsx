@@ -8,7 +8,7 @@ import { useLoaded } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
 import type { PlacementAnswer, PlacementQuestion } from "./placement-worker.ts";
 
-/** Set by the build. */
+/** The build sets this constant. */
 declare const PLACEMENT_WORKER: string;
 
 const nodesMax = 100;

@@ -10,12 +10,12 @@ import { tell } from "./messages.ts";
 /** A token of the cluster, or the secret of `agent dashboard`. Empty for a browser with a client certificate. */
 export const token = signal("");
 
-/** Set when the server answers 401. */
+/** The signal is set when the server answers 401. */
 export const isTokenRefused = signal(false);
 
 export interface RequestOptions {
   readonly method?: string;
-  /** Sent as JSON. */
+  /** The body is sent as JSON. */
   readonly body?: unknown;
   readonly contentType?: string;
   readonly accept?: string | undefined;

@@ -29,7 +29,7 @@ export interface Reference extends KindName {
   readonly name?: string | undefined;
 }
 
-/** Undefined if the kind is unknown. */
+/** Returns undefined if the kind is unknown. */
 export function placeOfReference(reference: Reference): ObjectPlace | undefined {
   const resource = resourceFor(reference);
   return resource && reference.name ? placeOf(resource, reference) : undefined;

@@ -12,7 +12,7 @@ export type Measurements = ReadonlyMap<string, Measurement>;
 
 const none: Measurements = new Map();
 
-/** Empty for the past, and for a user without the right. */
+/** The result is empty for the past, and for a user without the right. */
 export function useMeasurements(plural: "nodes" | "pods", selection?: Selection): Measurements {
   const resource = { group: "metrics.k8s.io", version: "v1beta1", kind: "", plural, namespaced: plural === "pods" };
   const path = pathOf(resource, selection);

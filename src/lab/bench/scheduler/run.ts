@@ -330,8 +330,8 @@ class Run {
 }
 
 /**
- * True if each pod is bound, was found unschedulable, or waits for the end of preempted pods. These never end, because
- * no kubelet runs.
+ * Returns true if each pod is bound, was found unschedulable, or waits for the end of preempted pods. These never end,
+ * because no kubelet runs.
  */
 function isSettled(all: readonly Pod[]): boolean {
   const nodesWithVictims = new Set(

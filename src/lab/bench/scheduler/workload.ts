@@ -13,7 +13,7 @@ export interface Size {
   readonly nodes: number;
   /** Pods that exist before the measurement. */
   readonly initPods: number;
-  /** Measured pods. */
+  /** The number of pods that are measured. */
   readonly pods: number;
 }
 

@@ -25,7 +25,7 @@ export interface Operation {
   readonly member: number;
   readonly asked: Asked;
   readonly invokedMs: number;
-  /** Undefined while there is no answer. */
+  /** `returnedMs` is undefined while there is no answer. */
   returnedMs: number | undefined;
   answer: Answer;
 }

@@ -59,7 +59,7 @@ export interface StartRequest {
   readonly facts: DownwardFacts;
   /** Resolves before the container may start, or with the reason why it must not. */
   readonly network: Promise<string | undefined>;
-  /** Aborted when the pod terminates. */
+  /** The signal is aborted when the pod terminates. */
   readonly signal: AbortSignal;
 }
 

@@ -11,7 +11,7 @@ export interface DownwardFacts {
   readonly allocatable: Readonly<Record<string, string>>;
 }
 
-/** Undefined for a path that does not exist. */
+/** Returns undefined for a path that does not exist. */
 export function fieldValue(pod: Pod, fieldPath: string, facts: DownwardFacts): string | undefined {
   const { metadata } = pod;
   const keyed = /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(fieldPath);

@@ -31,7 +31,7 @@ export interface ImageRequest {
 export interface SharedImages extends Pick<ImageService, "pull"> {
   /** `missing`: this node lacks the image, or has another version. `other`: the name means no shared image. */
   stateOf(image: string): Promise<"present" | "missing" | "other">;
-  /** Called when an image was loaded on any node. Returns unsubscribe. */
+  /** `onLoaded` is called when an image was loaded on any node. Returns unsubscribe. */
   onLoaded(listener: () => void): () => void;
   /** A file of a shared image, for other nodes. */
   blob(digest: string): Blob | undefined;

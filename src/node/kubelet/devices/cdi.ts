@@ -36,7 +36,7 @@ interface ContainerEdits {
     readonly path: string;
     readonly args?: readonly string[];
     readonly env?: readonly string[];
-    /** Seconds. */
+    /** The timeout is in seconds. */
     readonly timeout?: number;
   }[];
 }

@@ -58,7 +58,7 @@ export class ClaimRecords {
     }
   }
 
-  /** Undefined for a file that a power failure has damaged. */
+  /** Resolves with undefined for a file that a power failure has damaged. */
   async #read(file: string): Promise<ClaimRecord | undefined> {
     const content = await this.#options.host.readFile(file);
     try {

@@ -122,7 +122,7 @@ export class EvictionManager {
     return stats;
   }
 
-  /** False if there is no pod that may be evicted. */
+  /** Resolves with false if there is no pod that may be evicted. */
   async #evictOne(threshold: Threshold, { supplies, hasDedicatedImageFs }: NodeStats): Promise<boolean> {
     const { world, pods, policy } = this.#options;
     const what = await this.#whatToMeasure(threshold);

@@ -38,7 +38,7 @@ function policy(flags: {
   };
 }
 
-/** What follows from each observation: `conditions → signals that are due`. */
+/** Returns what follows from each observation: `conditions → signals that are due`. */
 function replay(
   rules: PressurePolicy,
   steps: readonly (readonly [minutes: number, available: Partial<Record<EvictionSignal, number>>])[],

@@ -22,7 +22,7 @@ export interface Pressure {
   /** When each condition was last observed. */
   readonly observedAtMs: ReadonlyMap<PressureCondition, number>;
   readonly conditions: ReadonlySet<PressureCondition>;
-  /** Those whose grace period is over, the most urgent first. */
+  /** The grace period of these thresholds is over. The most urgent is first. */
   readonly due: readonly Threshold[];
 }
 

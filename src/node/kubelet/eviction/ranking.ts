@@ -8,7 +8,7 @@ import { type ContainerUse, type PodUsage, requestOf, resourceOf, type Shortage,
 
 export interface Candidate {
   readonly pod: Pod;
-  /** Undefined if it cannot be measured. */
+  /** `usage` is undefined if it cannot be measured. */
   readonly usage: PodUsage | undefined;
 }
 

@@ -84,11 +84,11 @@ export function parseThresholds(texts: readonly string[]): ReadonlyMap<EvictionS
   return values;
 }
 
-/** `nodefs.available=500Mi` */
+/** A text looks like `nodefs.available=500Mi`. */
 export const parseMinimumReclaims = (texts: readonly string[]): ReadonlyMap<EvictionSignal, ThresholdValue> =>
   parsePairs(texts, "=", "nodefs.available=500Mi", parseValue);
 
-/** `memory.available=1m30s` */
+/** A text looks like `memory.available=1m30s`. */
 export const parseGracePeriods = (texts: readonly string[]): ReadonlyMap<EvictionSignal, number> =>
   parsePairs(texts, "=", "memory.available=1m30s", (text) => {
     const ms = parseDuration(text);

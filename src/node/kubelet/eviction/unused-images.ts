@@ -62,8 +62,8 @@ const compare = (a: number, b: number): number => (a === b ? 0 : a - b);
 const defaultHighThresholdPercent = 85;
 
 /**
- * How much must be freed to come back to the low threshold. 0 if the disk is not used above the high one. Without a flag
- * a large disk counts as one of 100 GiB.
+ * Says how much must be freed to come back to the low threshold. 0 if the disk is not used above the high one. Without
+ * a flag a large disk counts as one of 100 GiB.
  */
 export function bytesToFree(policy: ImagePolicy, { available, capacity }: Supply): number {
   const { highThresholdPercent = defaultHighThresholdPercent, lowThresholdPercent } = policy;

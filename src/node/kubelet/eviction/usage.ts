@@ -8,7 +8,7 @@ export interface ContainerUse extends ContainerDiskSpace {
   readonly name: string;
   /** The working set. */
   readonly memoryBytes: number;
-  /** Threads, too. */
+  /** Threads count, too. */
   readonly processes: number;
 }
 

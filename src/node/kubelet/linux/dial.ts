@@ -8,7 +8,7 @@ import type { HttpProbeRequest, HttpProbeResponse } from "../host.ts";
 
 const bodyBytesMax = 10 * 1024;
 
-/** Not with fetch, which uses proxies and keeps connections open. */
+/** The request does not use fetch, which uses proxies and keeps connections open. */
 export function httpGet({ url, headers, timeoutMs }: HttpProbeRequest): Promise<HttpProbeResponse> {
   const target = new URL(url);
   const isTls = target.protocol === "https:";

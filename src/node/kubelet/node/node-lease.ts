@@ -11,7 +11,7 @@ export interface NodeLeaseOptions {
   readonly world: World;
   readonly client: Client;
   readonly durationSeconds: number;
-  /** Called when a heartbeat is sent. The result is called when the API server has taken it. */
+  /** `onHeartbeat` is called when a heartbeat is sent. The result is called when the API server has taken it. */
   readonly onHeartbeat?: (() => () => void) | undefined;
 }
 

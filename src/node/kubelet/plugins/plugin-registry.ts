@@ -38,7 +38,7 @@ interface Registration {
   readonly id: string;
   readonly type: string;
   readonly name: string;
-  /** Undefined for a type without a handler. */
+  /** `plugin` is undefined for a type without a handler. */
   readonly plugin: unknown;
 }
 

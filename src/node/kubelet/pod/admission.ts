@@ -54,7 +54,9 @@ export function admitPod(input: AdmissionInput): Refusal | undefined {
   return failed("NodePorts", "node(s) didn't have free ports for the requested pod ports");
 }
 
-/** What the scheduler checks, for pods that have come around it. Other taints than NoExecute only keep it away. */
+/**
+ * Repeats what the scheduler checks, for pods that have come around it. Other taints than NoExecute only keep it away.
+ */
 export function admitToNode(pod: Pod, node: Node): Refusal | undefined {
   const { nodeSelector = {}, affinity, tolerations } = specOf(pod);
   const required = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;

@@ -43,7 +43,7 @@ export interface PodView {
   readonly isFinished: boolean;
   /** Set once the pod must terminate: deleted, gone from the API, or failed by the kubelet. */
   readonly termination: Termination | undefined;
-  /** Newest attempt first. */
+  /** The newest attempt is first. */
   readonly sandboxes: readonly SandboxStatus[];
   readonly containers: readonly ContainerStatus[];
   /** See rounds.ts. */
@@ -153,7 +153,9 @@ export interface PodPlan {
 /** The least time between SIGTERM and SIGKILL, also after the deadline. */
 export const graceSecondsMin = 2;
 
-/** Ended instances kept of each container besides the newest: `kubectl logs --previous`, lastState. */
+/**
+ * This many ended instances of each container are kept besides the newest, for `kubectl logs --previous` and lastState.
+ */
 const previousInstancesKept = 1;
 
 export function planPod(view: PodView): PodPlan {
@@ -174,7 +176,7 @@ const stopKey = ({ id }: Pick<ContainerStatus, "id">): string => `stop:${id}`;
 export const isLive = (container: ContainerStatus): boolean =>
   container.state === "running" || container.state === "unknown";
 
-/** Whether a container is started again after this instance has exited. */
+/** Returns whether a container is started again after this instance has exited. */
 export function isRestarted(view: PodView, target: ContainerWithRole, exited: ContainerStatus): boolean {
   if (target.role === "ephemeral") return false;
   return (
@@ -324,7 +326,7 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
 /** Busy from the pull of the image to the end of the postStart hook. */
 export const startingKey = (name: string): string => `starting:${name}`;
 
-/** Whether the container's postStart hook has not ended yet. */
+/** Returns whether the container's postStart hook has not ended yet. */
 export const isHooked = ({ busy }: Pick<PodView, "busy">, { container }: ContainerWithRole): boolean =>
   container.lifecycle?.postStart !== undefined && busy.has(startingKey(container.name));
 

@@ -50,7 +50,8 @@ export const graceSecondsOf = (pod: Pod): number =>
   pod.metadata.deletionGracePeriodSeconds ?? specOf(pod).terminationGracePeriodSeconds ?? 30;
 
 /**
- * Whether a container that ended with `exitCode` is started again: container rules (KEP-5307), then the pod's policy.
+ * Returns whether a container that ended with `exitCode` is started again: container rules (KEP-5307), then the pod's
+ * policy.
  */
 export function shouldRestart(pod: Pod, { container, role }: ContainerWithRole, exitCode: number): boolean {
   if (role === "ephemeral") return false;
@@ -81,8 +82,8 @@ export const containerHash = (container: Container): string =>
 export const qosClassOf = (pod: Pod) => qosClass(specOf(pod));
 
 /**
- * What the pod occupies on a node, by name of the resource: the larger amount of its init phase and its running phase,
- * plus overhead (KEP-753). CPU is in thousandths.
+ * Returns what the pod occupies on a node, by name of the resource: the larger amount of its init phase and its running
+ * phase, plus overhead (KEP-753). CPU is in thousandths.
  */
 export function podRequests(pod: Pod): ReadonlyMap<string, number> {
   const amounts = [...podAmounts(pod, "requests")];

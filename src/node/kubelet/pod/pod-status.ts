@@ -10,7 +10,7 @@ export interface StatusInput extends ContainerStatusInput {
   readonly hostIps: readonly string[];
   /** The start time of a pod whose status has none yet. */
   readonly acceptedAtMs: number;
-  /** Set when the kubelet has failed the pod. */
+  /** `failure` is set when the kubelet has failed the pod. */
   readonly failure?: { readonly reason: string; readonly message: string; readonly isDisruption?: boolean };
 }
 
@@ -140,7 +140,7 @@ function resizeConditions({ view: { resize, termination }, plan }: StatusInput):
   ];
 }
 
-/** True from the exit that ends a round to the first container of the next. */
+/** The condition is true from the exit that ends a round to the first container of the next. */
 function restartingCondition({ view, plan }: StatusInput): readonly OwnCondition[] {
   if (!hasRounds(view.pod)) return [];
   const type = "AllContainersRestarting";

@@ -40,8 +40,8 @@ export type RestartDecision =
   | { readonly type: "restart"; readonly backoff: Backoff };
 
 /**
- * Whether a container is started again now. `backoff` is what its last start left; a restarted kubelet has none.
- * `delayMsMax` shortens all longer delays (KEP-5593).
+ * Returns whether a container is started again now. `backoff` is what its last start left; a restarted kubelet has
+ * none. `delayMsMax` shortens all longer delays (KEP-5593).
  */
 export function decideRestart(
   run: EndedRun,

@@ -6,7 +6,7 @@ import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/inde
 
 /** A pod as the runtime knows it. */
 export interface RuntimePod {
-  /** Newest attempt first. */
+  /** The newest attempt is first. */
   readonly sandboxes: readonly SandboxStatus[];
   readonly containers: readonly ContainerStatus[];
 }

@@ -27,9 +27,9 @@ interface PodEntry {
   running: Promise<void> | undefined;
   dirty: boolean;
   attempts: number;
-  /** Undefined unless a retry is due. */
+  /** `cancelRetry` is undefined unless a retry is due. */
   cancelRetry: Cancel | undefined;
-  /** Undefined unless `wanted` waits for a newer status. */
+  /** `cancelDelay` is undefined unless `wanted` waits for a newer status. */
   cancelDelay: Cancel | undefined;
 }
 

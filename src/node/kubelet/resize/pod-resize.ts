@@ -69,7 +69,7 @@ const retryMs = 5_000;
 
 const fileOf = ({ podDirectory }: PodResizeOptions, pod: Pod) => `${podDirectory(pod.metadata.uid!)}/sizes.json`;
 
-/** What an earlier kubelet has allocated. Undefined: nothing is known, and the spec counts. */
+/** Resolves with what an earlier kubelet has allocated. Undefined: nothing is known, and the spec counts. */
 export async function readSavedSizes(
   options: PodResizeOptions,
   pod: Pod,
@@ -88,7 +88,10 @@ export class PodResize {
   #isSaved = true;
   /** The newest spec that is known to want the allocated sizes. Most updates of a pod leave its spec alone. */
   #allocatedGeneration: number | undefined;
-  /** False until the sizes may have changed: most pods are never resized, and nothing is compared for them. */
+  /**
+   * `#mayDiffer` is false until the sizes may have changed: most pods are never resized, and nothing is compared for
+   * them.
+   */
   #mayDiffer: boolean;
   #pending: ResizeView["pending"];
   /** Of the spec whose sizes are allocated, until they are in force. */
@@ -240,11 +243,11 @@ export class PodResize {
   }
 }
 
-/** Undefined for what an earlier version has created. */
+/** Returns undefined for what an earlier version has created. */
 const firstSizeOf = <T = ContainerSize>(of: SandboxStatus | ContainerStatus | undefined): T | undefined =>
   parseJson<T>(of?.annotations[sizeAnnotation]);
 
-/** Undefined for a file that a power cut has left incomplete. */
+/** Returns undefined for a file that a power cut has left incomplete. */
 function parseJson<T>(text: string | undefined): T | undefined {
   try {
     return text === undefined ? undefined : (JSON.parse(text) as T);

@@ -10,7 +10,7 @@ import type { CgroupResources } from "#node/runtime/index.ts";
 import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
 
 export interface PodSizes {
-  /** `spec.resources` */
+  /** The value of `spec.resources`. */
   readonly pod?: ResourceRequirements | undefined;
   /** `containers` holds the sizes of init and app containers by name. */
   readonly containers: Readonly<Record<string, ResourceRequirements>>;

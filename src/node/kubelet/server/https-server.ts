@@ -25,7 +25,7 @@ export interface KubeletServerOptions extends KubeletTls {
   readonly world: World;
   readonly api: KubeletApi;
   readonly address: string;
-  /** 0 picks a free one. */
+  /** With 0, the kernel chooses a free port. */
   readonly port: number;
 }
 

@@ -32,7 +32,7 @@ type Watcher = ServerCall<MessageOf<typeof WatchPodsEvent>>;
 const queuedBytesMax = 16 * 2 ** 20;
 
 export class PodsApi {
-  /** False until each pod of the node has a worker. */
+  /** `isReady` is false until each pod of the node has a worker. */
   isReady = false;
   /** The key is the uid. */
   readonly #pods = new Map<string, Pod>();

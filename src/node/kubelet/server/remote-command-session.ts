@@ -14,7 +14,7 @@ import { acceptSpdyClient, spdyCommandProtocols } from "./spdy-client.ts";
 import { channelProtocols, createWebSocketClient } from "./websocket-client.ts";
 
 export interface RemoteCommand {
-  /** Undefined for attach. */
+  /** `command` is undefined for attach. */
   readonly command: readonly string[] | undefined;
   readonly streams: RemoteCommandStreams;
 }

@@ -17,7 +17,7 @@ export interface MirrorPodsOptions {
   readonly pods: Informer<Pod>;
   readonly statuses: StatusWriter;
   readonly staticPods: () => readonly Pod[];
-  /** Undefined until the Node is registered and `pods` is complete. */
+  /** Returns undefined until the Node is registered and `pods` is complete. */
   readonly node: () => Node | undefined;
 }
 

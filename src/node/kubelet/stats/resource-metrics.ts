@@ -63,7 +63,7 @@ function labelsOf({ pod }: PodSample, container?: ContainerSample): string {
   return formatLabels({ ...(container ? { container: container.status.name } : {}), namespace, pod: name });
 }
 
-/** Undefined if no container has the value. */
+/** Returns undefined if no container has the value. */
 export function sum(pod: PodSample, value: (container: ContainerSample) => number | undefined): number | undefined {
   const values = pod.containers.map(value).filter((each) => each !== undefined);
   return values.length === 0 ? undefined : values.reduce((total, each) => total + each, 0);

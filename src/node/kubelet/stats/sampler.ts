@@ -42,7 +42,7 @@ export interface SamplerOptions {
   readonly world: World;
   readonly nodeName: string;
   readonly host: KubeletHost;
-  /** Undefined until the kubelet has started. */
+  /** Returns undefined until the kubelet has started. */
   readonly machine: () => Machine | undefined;
   readonly runtime: Runtime;
   /** Never rejects, and waits for no volume that hangs. */

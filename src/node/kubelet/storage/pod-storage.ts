@@ -72,7 +72,7 @@ export class PodStorage {
     return (await this.#expand(pod, volume, entry)) ?? entry.ready.refreshAtMs;
   }
 
-  /** Undefined before `setUp` has succeeded. */
+  /** Returns undefined before `setUp` has succeeded. */
   get(pod: Pod, volume: string): ReadyVolume | undefined {
     return this.#pods.get(pod.metadata.uid!)?.get(volume)?.ready;
   }
@@ -103,7 +103,7 @@ export class PodStorage {
     this.#holders.set(metadata.name!, holder);
   }
 
-  /** What the claims of the pod use. Never rejects. */
+  /** Resolves with what the claims of the pod use. Never rejects. */
   async measure(pod: Pod): Promise<readonly ClaimSample[]> {
     const { clock } = this.#options.world;
     const samples = (specOf(pod).volumes ?? []).map(async (volume) => {

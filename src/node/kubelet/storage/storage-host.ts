@@ -47,7 +47,7 @@ export interface Disk {
   readonly fsType: string | undefined;
   /** The options are those of `mount -o`. */
   readonly options: readonly string[];
-  /** Whether a blank device gets a file system. */
+  /** `mayFormat` says whether a blank device gets a file system. */
   readonly mayFormat: boolean;
 }
 

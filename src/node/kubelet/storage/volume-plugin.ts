@@ -4,8 +4,8 @@ import type { FileSystemUsage } from "../stats/machine-usage.ts";
 
 export interface VolumePlugin {
   /**
-   * Undefined for a volume of another type. Idempotent: it is repeated after a failure, after a restart of kubelet or
-   * machine, and at `refreshAtMs`.
+   * Resolves with undefined for a volume of another type. Idempotent: it is repeated after a failure, after a restart
+   * of kubelet or machine, and at `refreshAtMs`.
    */
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined;
   /** Undoes all `setUp` for the pod, also those that failed or that an earlier kubelet made. Idempotent. */
@@ -19,7 +19,7 @@ export interface VolumeRequest {
   readonly persistent: PersistentVolume | undefined;
   /** The pod wants to read only. */
   readonly readOnly: boolean;
-  /** Aborted when the pod terminates. */
+  /** The signal is aborted when the pod terminates. */
   readonly signal: AbortSignal;
 }
 

@@ -20,7 +20,7 @@ export interface CertificateSourcesOptions {
   readonly onChange: (podUid: string) => void;
 }
 
-/** PEM. */
+/** The texts are PEM. */
 export interface Credential {
   readonly key: string;
   readonly chain: string;

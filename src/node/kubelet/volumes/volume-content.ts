@@ -31,7 +31,7 @@ export interface VolumeContent {
 
 const defaultModeOfApi = 0o644;
 
-/** Whether the kubelet writes the files of this volume. */
+/** Returns whether the kubelet writes the files of this volume. */
 export const isContentVolume = (volume: Volume): boolean =>
   Boolean(volume.configMap ?? volume.secret ?? volume.downwardAPI ?? volume.projected);
 

@@ -73,7 +73,8 @@ export function seesSockets(family: IpFamily): boolean {
 }
 
 /**
- * Undefined when nf_tables works, else the reason. Creates a table without hooks with everything that the rules need.
+ * Returns undefined when nf_tables works, else the reason. Creates a table without hooks with everything that the rules
+ * need.
  */
 export function probeNftables(family: IpFamily): string | undefined {
   const table = `kubun-probe-${process.pid}`;

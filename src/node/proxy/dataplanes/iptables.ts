@@ -37,7 +37,7 @@ export class IptablesDataplane implements Dataplane {
     this.#options = options;
   }
 
-  /** Undefined when iptables works, else what is missing. */
+  /** Resolves with undefined when iptables works, else what is missing. */
   static async obstacle(family: IpFamily): Promise<string | undefined> {
     const program = programs[family];
     for (const command of [program, `${program}-restore`, `${program}-save`]) {

@@ -37,7 +37,7 @@ export interface Layout {
   readonly serviceCidr: Cidr;
   /** Bit of the packet mark of translated packets. No other program on this host may use it. */
   readonly markBit: number;
-  /** Whether rules can look for sockets. Without that, programs lose ports to load balancers. */
+  /** `seesSockets` says whether rules can look for sockets. Without that, programs lose ports to load balancers. */
   readonly seesSockets?: boolean;
 }
 

@@ -11,7 +11,7 @@ import type { FrontendChange } from "../rule-table.ts";
 
 const UDP = 17;
 
-/** Undefined when no flow can be stale, which saves reading the kernel's table. */
+/** Returns undefined when no flow can be stale, which saves reading the kernel's table. */
 export function staleUdpFlows(changes: readonly FrontendChange[]): ((flow: Connection) => boolean) | undefined {
   /** `present` maps address and port of a frontend to its present endpoints. A node port has no address. */
   const present = new Map<string, ReadonlySet<string>>();
@@ -39,7 +39,7 @@ function losesEndpoints(before: Frontend | undefined, after: Frontend | undefine
   return old.some((endpoint) => !next.has(endpoint));
 }
 
-/** `address:port` */
+/** A key has the form `address:port`. */
 export function endpointKeys(frontend: Frontend | undefined): string[] {
   const endpoints: readonly Backend[] = frontend === undefined ? [] : endpointsOfFrontend(frontend);
   return endpoints.map(({ address, port }) => `${address}:${port}`);

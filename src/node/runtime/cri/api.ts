@@ -102,7 +102,7 @@ const SecurityContext = message({
   maskedPaths: strings(13),
   readonlyPaths: strings(14),
   seccomp: one(15, SecurityProfile),
-  /** 1: strict. */
+  /** 1 means strict. */
   supplementalGroupsPolicy: int(17),
 });
 export type SecurityContext = Init<MessageOf<typeof SecurityContext>>;

@@ -213,7 +213,7 @@ class CriRuntime implements Runtime {
     });
   }
 
-  /** CNI's `ADD`. */
+  /** Answers CNI's `ADD`. */
   async #add({ sandboxId, netnsPath, podUid }: AddRequest): Promise<readonly string[]> {
     const creating = this.#creating.get(podUid);
     if (creating === undefined) throw new Error(`kubun has not asked for a sandbox of pod ${JSON.stringify(podUid)}`);

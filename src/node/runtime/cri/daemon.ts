@@ -17,7 +17,7 @@ export interface CniDirectories {
 export interface DaemonAnswers {
   readonly runtimeName: string;
   readonly runtimeVersion: string;
-  /** Verbose. */
+  /** The status is the verbose one. */
   readonly status: StatusResponse;
   /** `cgroupDriver` is undefined if the runtime lacks the call `RuntimeConfig`, as containerd 1 does. */
   readonly cgroupDriver: number | undefined;

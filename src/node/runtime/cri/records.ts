@@ -33,7 +33,7 @@ export interface SandboxRecord {
 export interface ContainerRecord {
   readonly status: ContainerStatus;
   readonly logPath: string;
-  /** 0 if it is not running. */
+  /** `pid` is 0 if it is not running. */
   readonly pid: number;
   /** The stop signal of the configuration, if the runtime has ignored it. */
   readonly ignoredStopSignal: string | undefined;

@@ -14,7 +14,7 @@ export interface CriStateOptions {
   readonly owner: string;
   /** Time between two lists, if the runtime has no events (containerd 1.6). Default: 1 s, as upstream's kubelet. */
   readonly listPeriodMs?: number | undefined;
-  /** Called before a sandbox is listed as ready. If it rejects, the sandbox counts as not ready. */
+  /** `onReady` is called before a sandbox is listed as ready. If it rejects, the sandbox counts as not ready. */
   readonly onReady: (sandbox: SandboxRecord) => Promise<void>;
   readonly onGone: (sandboxId: string) => Promise<void>;
 }
@@ -30,7 +30,7 @@ const lateReason = { waitMs: 1_000, periodMs: 50 };
 export class CriState {
   sandboxes: ReadonlyMap<string, SandboxRecord> = new Map();
   containers: ReadonlyMap<string, ContainerRecord> = new Map();
-  /** Set when the runtime has been silent for long. */
+  /** `problem` is set when the runtime has been silent for long. */
   problem: string | undefined;
   readonly #options: CriStateOptions;
   readonly #listeners = new Set<(sandboxId: string) => void>();

@@ -31,8 +31,8 @@ const logConfig = { Type: "json-file", Config: { "max-size": "10m", "max-file": 
 
 export interface DaemonFacts {
   /**
-   * False when systemd manages Docker's control groups: then Docker takes slices instead of paths, and pods share its
-   * group.
+   * `hasCgroupPaths` is false when systemd manages Docker's control groups: then Docker takes slices instead of paths,
+   * and pods share its group.
    */
   readonly hasCgroupPaths: boolean;
 }

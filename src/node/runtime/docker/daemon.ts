@@ -20,7 +20,7 @@ export function messageOf(error: unknown): string {
   return json?.message ?? (error instanceof Error ? error.message : String(error));
 }
 
-/** Undefined when the daemon answers with one of `statusCodes`. */
+/** Resolves with undefined when the daemon answers with one of `statusCodes`. */
 export async function ignoring<T>(statusCodes: readonly number[], call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;

@@ -230,7 +230,7 @@ function enableControllers(root: string, path: string): void {
   }
 }
 
-/** How many processes of the group the kernel has killed for want of memory. */
+/** Says how many processes of the group the kernel has killed for want of memory. */
 export function readOomKills(layout: CgroupLayout, path: string): number {
   const file =
     layout.version === 1

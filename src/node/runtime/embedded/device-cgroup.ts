@@ -6,7 +6,7 @@ import { buildDeviceProgram, deviceRules, formatRule } from "./device-rules.ts";
 import type { DeviceNode } from "./plan.ts";
 import type { CgroupLayout } from "./cgroup.ts";
 
-/** <linux/bpf.h> */
+/** The numbers come from <linux/bpf.h>. */
 const BPF_PROG_LOAD = 5;
 const BPF_PROG_ATTACH = 8;
 const BPF_PROG_TYPE_CGROUP_DEVICE = 15;

@@ -5,7 +5,7 @@ export interface ExitStatus {
   readonly signal: number;
 }
 
-/** Undefined while the process has only stopped or continued. */
+/** Returns undefined while the process has only stopped or continued. */
 export function decodeExitStatus(status: number): ExitStatus | undefined {
   const signal = status & 0x7f;
   if (signal === 0x7f) return undefined;

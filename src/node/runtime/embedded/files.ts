@@ -7,7 +7,7 @@ export function writeJson(path: string, value: unknown): void {
   renameSync(temporary, path);
 }
 
-/** Undefined when it is absent or damaged, as after a power cut. */
+/** Returns undefined when it is absent or damaged, as after a power cut. */
 export function readJson<T>(path: string): T | undefined {
   try {
     return JSON.parse(readFileSync(path, "utf8")) as T;

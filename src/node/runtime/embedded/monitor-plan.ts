@@ -23,7 +23,7 @@ export const monitorFiles = {
   /** A file in memory, laid out as `record`. */
   record: 3,
   lifeline: 4,
-  /** Closed when the exit is in the record. */
+  /** The descriptor is closed when the exit is in the record. */
   lifelineEnd: 5,
   /** Becomes readable when the shim has stored the exit. */
   release: 6,
@@ -46,9 +46,9 @@ export const record = {
   startedAtMs: 8,
   /** `struct pollfd` for each reason to stop waiting. The monitor writes the rest of the record from here on. */
   causes: 16,
-  /** `struct timespec` */
+  /** The field is a `struct timespec`. */
   finishedAt: 40,
-  /** `siginfo_t` */
+  /** The field is a `siginfo_t`. */
   exit: 56,
   bytes: 184,
 } as const;
@@ -82,7 +82,7 @@ export function monitorProgram(architecture: Architecture): Uint8Array {
 
 export interface MonitorPlan {
   readonly statusFd: number;
-  /** `monitorProgram`, open. */
+  /** An open descriptor of `monitorProgram`. */
   readonly program: number;
   /** The directory of the container, for the list of processes. */
   readonly directory: string;
@@ -112,9 +112,9 @@ export interface ContainerExit extends ExitStatus {
 
 export interface MonitorRecord {
   readonly pid: number;
-  /** 0 until the start has succeeded. */
+  /** `startedAtMs` is 0 until the start has succeeded. */
   readonly startedAtMs: number;
-  /** Undefined while the container runs, and when the monitor was killed. */
+  /** `exit` is undefined while the container runs, and when the monitor was killed. */
   readonly exit: ContainerExit | undefined;
 }
 

@@ -2,9 +2,9 @@
 const kernelFileSystems = ["/proc", "/dev", "/sys"] as const;
 
 /**
- * Where mounts are attached, by the path that the container configuration names. An image may have symbolic links on the
- * way, also to what it lacks, such as `/etc/resolv.conf` with systemd-resolved. `resolve` follows the links of the image;
- * below another mount there are none of its.
+ * Says where mounts are attached, by the path that the container configuration names. An image may have symbolic links
+ * on the way, also to what it lacks, such as `/etc/resolv.conf` with systemd-resolved. `resolve` follows the links of
+ * the image; below another mount there are none of its.
  */
 export function mountPoints(paths: readonly string[], resolve: (path: string) => string): ReadonlyMap<string, string> {
   const points = new Map<string, string>(kernelFileSystems.map((path) => [path, path]));

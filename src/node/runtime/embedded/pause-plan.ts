@@ -10,7 +10,7 @@ export const pauseFiles = { lifeline: 3, lifelineEnd: 4, fence: 5 } as const;
 
 export interface PausePlan {
   readonly config: SandboxConfig;
-  /** `pauseProgram`, open. */
+  /** An open descriptor of `pauseProgram`. */
   readonly program: number;
   /** The directory of the sandbox, for the list of processes. */
   readonly directory: string;

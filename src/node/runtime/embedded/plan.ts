@@ -191,7 +191,7 @@ export function planVolumeCheck(cgroupProcs: readonly number[], paths: readonly 
 const joinCgroup = (procs: readonly number[]): Step[] =>
   procs.map((fd) => step("write", "join control group", [fd, "0", 1]));
 
-/** What takes privileges on the host. */
+/** Plans the step that takes privileges on the host. */
 function joinGroups(plan: ProcessPlan): Step[] {
   const score = step("openat", "open oom_score_adj", [AT_FDCWD, "/proc/self/oom_score_adj", O.WRONLY | O.CLOEXEC, 0]);
   const scoreText = String(plan.oomScoreAdj);

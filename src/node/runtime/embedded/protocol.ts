@@ -17,7 +17,7 @@ export type ShimRequest =
   /** Answered by a StateEvent per known container, then one for each change, for as long as the connection is open. */
   | { readonly type: "watch" }
   | { readonly type: "start"; readonly containerId: string }
-  /** Answered at once. `watch` reports the exit. */
+  /** The request is answered at once. `watch` reports the exit. */
   | { readonly type: "stop"; readonly containerId: string; readonly graceMs: number }
   | {
       readonly type: "exec";

@@ -14,7 +14,7 @@ export interface SandboxRecord {
   readonly config: SandboxConfig;
   /** The host's id of user 0, if the sandbox has users of its own. */
   readonly hostId?: number;
-  /** Written when `runSandbox` has succeeded; a record without it is a leftover. */
+  /** The flag is written when `runSandbox` has succeeded; a record without it is a leftover. */
   readonly ready: boolean;
   readonly stopped: boolean;
   readonly ips: readonly string[];
@@ -65,7 +65,7 @@ export interface ResolvedImageMount {
 /** The process with all defaults resolved, as execve gets it. */
 export interface ProcessSpec {
   readonly argv: readonly string[];
-  /** `NAME=value` */
+  /** An entry has the form `NAME=value`. */
   readonly env: readonly string[];
   readonly workingDirectory: string;
   readonly user: ResolvedUser;

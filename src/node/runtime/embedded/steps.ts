@@ -18,11 +18,11 @@ import {
 export type Argument =
   | number
   | bigint
-  /** Passed as a pointer to the NUL-terminated text. */
+  /** A string is passed as a pointer to the NUL-terminated text. */
   | string
-  /** Passed as a pointer to the bytes. */
+  /** An array is passed as a pointer to the bytes. */
   | Uint8Array
-  /** Passed as a pointer to 8-byte words, e.g. a structure, or an argv that ends with 0. */
+  /** Words are passed as a pointer to 8-byte words, e.g. a structure, or an argv that ends with 0. */
   | { readonly words: readonly Argument[] }
   /** The result of an earlier step, e.g. a file descriptor. */
   | { readonly resultOf: Step };
@@ -101,7 +101,7 @@ export interface ForkOptions {
   readonly flags: number;
   /** Descriptors that get the pid of the child: `statusFd` as a report, `pidFile` in its first four bytes. */
   readonly tell?: { readonly statusFd: number; readonly pidFile: number | undefined } | undefined;
-  /** What the parent does then. It must end with an exit or an execve. */
+  /** Returns what the parent does then. It must end with an exit or an execve. */
   readonly parent: (pid: Argument) => readonly Step[];
 }
 

@@ -10,7 +10,7 @@ export type BlobDescriptor = Pick<Descriptor, "digest" | "size">;
 
 /** The blobs of one image that has no record yet. They are not collected until this object is disposed. */
 export interface BlobLease extends Disposable {
-  /** Whether the blob is there already. */
+  /** Returns whether the blob is there already. */
   holds(digest: string): boolean;
   /** With `expected`, other content is refused with ImagePullFailed. */
   add(content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, expected?: string): Promise<BlobDescriptor>;

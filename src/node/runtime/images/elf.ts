@@ -1,7 +1,7 @@
 /** The interpreter and the libraries that a dynamically linked ELF file needs. Pure. */
 
 export interface ElfDependencies {
-  /** Empty for a static binary. */
+  /** `interpreter` is empty for a static binary. */
   readonly interpreter: string;
   readonly needed: readonly string[];
   /** Directories of DT_RUNPATH or DT_RPATH, unexpanded. */

@@ -20,7 +20,7 @@ import { getExtendedAttribute } from "#lib/linux/io.ts";
 
 const registryProgram = cachedTool("registry");
 
-/** Where an archive's closing blocks of zeros start. */
+/** Says where an archive's closing blocks of zeros start. */
 function endOfEntries(tar: Bytes): number {
   const last = tar.findLastIndex((byte) => byte !== 0);
   return Math.ceil((last + 1) / 512) * 512;

@@ -17,7 +17,7 @@ export interface ImageManifest {
 
 export interface ImageConfig {
   readonly diffIds: readonly string[];
-  /** Those of `EXPOSE`, in ascending order. */
+  /** The ports of `EXPOSE`, in ascending order. */
   readonly tcpPorts: readonly number[];
   readonly process: ImageProcessConfig;
 }

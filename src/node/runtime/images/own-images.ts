@@ -23,7 +23,7 @@ export interface OwnImages {
     image: Omit<OwnImage, "sizeBytes">,
     options: { readonly sources: BlobSource[]; readonly isOwn: boolean },
   ): Promise<void>;
-  /** Undefined for a text that is not the digest of a blob of this node. */
+  /** Returns undefined for a text that is not the digest of a blob of this node. */
   blob(digest: string): Blob | undefined;
   /** All `name:tag` of this node, in full form. */
   tags(): ReadonlyMap<string, TaggedImage>;
@@ -47,7 +47,7 @@ export interface TaggedImage {
 }
 
 export interface LoadOptions {
-  /** Called for each name, when it has moved to the new image. */
+  /** `onLoaded` is called for each name, when it has moved to the new image. */
   readonly onLoaded?: (image: OwnImage) => Promise<void>;
 }
 

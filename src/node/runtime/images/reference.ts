@@ -2,11 +2,11 @@
 import { RuntimeError } from "../types.ts";
 
 export interface Reference {
-  /** `docker.io`, `localhost:5000` */
+  /** Examples are `docker.io` and `localhost:5000`. */
   readonly registry: string;
-  /** `library/busybox` */
+  /** An example is `library/busybox`. */
   readonly repository: string;
-  /** Absent when there is only a digest. */
+  /** `tag` is absent when there is only a digest. */
   readonly tag?: string;
   readonly digest?: string;
 }
@@ -73,7 +73,7 @@ function invalid(text: string, detail?: string): RuntimeError {
   return new RuntimeError("InvalidImageName", message);
 }
 
-/** `docker.io/library/busybox` */
+/** Returns a name such as `docker.io/library/busybox`. */
 export function referenceName(reference: Reference): string {
   return `${reference.registry}/${reference.repository}`;
 }

@@ -26,9 +26,9 @@ export interface HostSettings {
 /** An identity token is OAuth's refresh token, which `docker login` gets from some registries. */
 export type Credentials = { readonly username: string; readonly password: string } | { readonly identityToken: string };
 
-/** PEM. */
+/** The certificates and the key are PEM. */
 export interface HostTls {
-  /** Trusted besides the authorities of the machine. */
+  /** These authorities are trusted besides the authorities of the machine. */
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;

@@ -39,12 +39,12 @@ export interface ImageRecord {
   readonly layers: readonly number[];
   readonly sizeBytes: number;
   readonly process: ImageProcessConfig;
-  /** Absent in older records. */
+  /** `tcpPorts` is absent in older records. */
   readonly tcpPorts?: readonly number[];
   readonly directories?: readonly DirectoryAttributes[];
   /** Digests of the image's original files. None for an image from a registry. */
   readonly blobs?: readonly string[];
-  /** Those of `repoTags` that came from other nodes. */
+  /** These tags of `repoTags` came from other nodes. */
   readonly copiedTags?: readonly string[];
 }
 

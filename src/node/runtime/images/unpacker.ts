@@ -7,7 +7,7 @@ import type { UnpackResult } from "./unpack.ts";
 export type UnpackOk = Extract<UnpackResult, { readonly type: "ok" }>;
 
 export interface TarSource {
-  /** Called when it is this layer's turn. The tar may be compressed. */
+  /** `open` is called when it is this layer's turn. The tar may be compressed. */
   readonly open: () => Promise<ReadableStream<Uint8Array>>;
   /** Layers of one origin take turns, so that a slow registry does not hold up the others. */
   readonly origin: string;

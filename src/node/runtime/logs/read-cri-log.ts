@@ -7,7 +7,7 @@ import type { LogOptions, LogRecord } from "../types.ts";
 
 export interface CriLogOptions extends LogOptions {
   readonly path: string;
-  /** Whether nothing more will be written. */
+  /** Returns whether nothing more will be written. */
   readonly isEnded: () => boolean;
   /** Tells when `isEnded` may have changed. Returns unsubscribe. */
   readonly onChange: (listener: () => void) => () => void;
@@ -16,7 +16,7 @@ export interface CriLogOptions extends LogOptions {
 const chunkBytes = 64 * 1024;
 const rotatedFilesMax = 100;
 
-/** Oldest first. Without `follow`, ends at the end of the log. */
+/** Yields the oldest record first. Without `follow`, ends at the end of the log. */
 export async function* readCriLog(options: CriLogOptions): AsyncIterable<LogRecord> {
   const { path, follow, signal } = options;
   const { sinceMs } = options;
@@ -100,7 +100,9 @@ function openHistory(path: string, tailLines: number | undefined) {
   return { files: kept, current };
 }
 
-/** Newest first. A rotation at the same moment would hide a file, so the files are opened again after one. */
+/**
+ * The newest file is first. A rotation at the same moment would hide a file, so the files are opened again after one.
+ */
 function openAll(path: string): readonly OpenLog[] {
   const pathOf = (index: number): string => (index === 0 ? path : `${path}.${index}`);
   for (;;) {

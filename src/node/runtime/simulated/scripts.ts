@@ -4,9 +4,9 @@ import type { ContainerConfig, SandboxConfig } from "../types.ts";
 
 export interface SimulatedRuntimeOptions {
   readonly world: World;
-  /** Called once for each container when it is created. */
+  /** `script` is called once for each container when it is created. */
   readonly script?: (container: ContainerConfig, sandbox: SandboxConfig) => ContainerScript;
-  /** Called once for each sandbox. */
+  /** `sandboxScript` is called once for each sandbox. */
   readonly sandboxScript?: (sandbox: SandboxConfig) => { readonly delayMs?: number; readonly error?: string };
   /** What `pull` finds. Absent: every reference exists. */
   readonly registry?: (reference: string, auth: string | undefined) => PullScript;

@@ -2,7 +2,7 @@
 import type { ContainerUsage } from "../usage/types.ts";
 import type { SimulatedContainer } from "./container.ts";
 
-/** Set by a test or a simulation; takes precedence over the script. */
+/** A test or a simulation sets this use, which takes precedence over the script. */
 export interface SimulatedUse {
   readonly memoryBytes?: number;
   readonly processes?: number;

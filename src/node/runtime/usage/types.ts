@@ -4,7 +4,7 @@ export interface ResourceUsage {
   readonly atMs: number;
   readonly cpu: CpuUsage;
   readonly memory: MemoryUsage;
-  /** Empty where the kernel does not count it for the group. */
+  /** `disks` is empty where the kernel does not count it for the group. */
   readonly disks: readonly DiskUsage[];
   readonly processes: number;
   readonly threads: number;
@@ -16,7 +16,7 @@ export interface CpuUsage {
   readonly totalNs: number;
   readonly userNs: number;
   readonly systemNs: number;
-  /** Absent if the group has no limit. */
+  /** `throttling` is absent if the group has no limit. */
   readonly throttling?: { readonly periods: number; readonly throttledPeriods: number; readonly throttledNs: number };
 }
 
@@ -29,7 +29,7 @@ export interface MemoryUsage {
   readonly cacheBytes: number;
   readonly mappedFileBytes: number;
   readonly kernelBytes: number;
-  /** Undefined if the kernel does not count swap. */
+  /** `swapBytes` is undefined if the kernel does not count swap. */
   readonly swapBytes: number | undefined;
   readonly pageFaults: number;
   readonly majorPageFaults: number;
@@ -72,7 +72,7 @@ export interface SandboxUsage {
   readonly sandboxId: string;
   /** Of all containers, also those that have ended. Undefined if they have no common control group. */
   readonly cpuNs: number | undefined;
-  /** Undefined with the node's network. */
+  /** `network` is undefined with the node's network. */
   readonly network: NetworkUsage | undefined;
   /** The map has only running containers. */
   readonly containers: ReadonlyMap<string, ContainerUsage>;

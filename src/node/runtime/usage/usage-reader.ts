@@ -8,7 +8,7 @@ import { OpenFiles } from "./open-files.ts";
 
 export interface MeasuredSandbox {
   readonly sandboxId: string;
-  /** Undefined if its containers have no common control group. */
+  /** `cgroup` is undefined if its containers have no common control group. */
   readonly cgroup: string | undefined;
   /** The host's end of the pod's network device. Undefined with the node's network. */
   readonly device: string | undefined;

@@ -23,7 +23,7 @@ export class ClusterConnection {
   readonly #options: ClusterConnectionOptions;
   #next = 0;
   #current: GrpcConnection | undefined;
-  /** Not used for new calls; they close when their last call has ended. */
+  /** These connections are not used for new calls; they close when their last call has ended. */
   readonly #retired = new Set<GrpcConnection>();
   #isConnecting = false;
   #failures = 0;
@@ -36,7 +36,7 @@ export class ClusterConnection {
     this.#options = options;
   }
 
-  /** Why the last attempt failed. */
+  /** Says why the last attempt failed. */
   get lastProblem(): Error {
     return this.#lastProblem;
   }

@@ -21,7 +21,7 @@ export interface EventSpan {
   readonly from: number;
   /** After all events, everything up to this revision was delivered. */
   readonly revision: number;
-  /** Whether an answer may end within a revision. */
+  /** `fragment` says whether an answer may end within a revision. */
   readonly fragment: boolean;
 }
 
@@ -30,7 +30,7 @@ export const responseBytes = 1024 * 1024;
 
 export class EventEncoder {
   readonly #header: (revision: number) => ResponseHeader;
-  /** Cleared at the end of the turn. */
+  /** The map is cleared at the end of the turn. */
   readonly #answers = new Map<readonly StorageEvent[], Map<number, EventAnswer>>();
 
   constructor(header: (revision: number) => ResponseHeader) {

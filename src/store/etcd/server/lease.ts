@@ -121,7 +121,7 @@ export function leaseMethods(
   ];
 }
 
-/** Undefined for an id that no lease can have here. */
+/** Returns undefined for an id that no lease can have here. */
 function leaseNumber(id: bigint): number | undefined {
   return id > 0n && id <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(id) : undefined;
 }

@@ -5,7 +5,7 @@ import type { EtcdApiOptions } from "./types.ts";
 
 export interface EtcdServerOptions extends EtcdApiOptions {
   readonly address: string;
-  /** 0 for any free one. */
+  /** `port` is 0 for any free one. */
   readonly port: number;
   /** PEM. Clients need a certificate of `clientCa`. Undefined: plain text without authentication. */
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;

@@ -5,7 +5,7 @@ import type { LeaseReader, Storage } from "#store/mvcc/index.ts";
 export interface EtcdApiOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage & Partial<LeaseReader>;
-  /** Called for every response, so it must be fast. */
+  /** `status` is called for every response, so it must be fast. */
   readonly status: () => EtcdStatus;
   /** Keys that begin with one of these can be read and watched, not changed. */
   readonly readOnlyPrefixes: readonly string[];

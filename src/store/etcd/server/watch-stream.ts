@@ -54,7 +54,7 @@ interface Feed {
   readonly watches: Map<number, Uint8Array>;
   /** The first revision that was not delivered yet. */
   next: number;
-  /** Undefined while the stream is paused. */
+  /** `handle` is undefined while the stream is paused. */
   handle: WatchHandle | undefined;
   /** Everything in the storage was delivered. */
   isSynced: boolean;

@@ -211,7 +211,7 @@ export class Archive {
     return { kvs, count, more: kvs.length < count, revision: at };
   }
 
-  /** Newest first. */
+  /** The newest version is first. */
   versions({ key, limit }: { readonly key: string; readonly limit: number }): readonly HistoryVersion[] {
     const newest = this.#find(key);
     if (newest === undefined) return [];

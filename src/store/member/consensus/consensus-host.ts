@@ -26,7 +26,7 @@ export type MemberMessage = Exclude<PeerMessage, { readonly type: "raft" }>;
 /** The log that was found in the directory. */
 export interface FoundLog {
   readonly identity: Identity;
-  /** Undefined when there are no entries. */
+  /** `firstIndex` is undefined when there are no entries. */
   readonly firstIndex: number | undefined;
   readonly lastIndex: number | undefined;
   /** See WalContents. */
@@ -63,7 +63,7 @@ export interface ConsensusStatus {
   readonly committed: number;
   readonly configuration: Configuration;
   readonly configurationIndex: number;
-  /** Leader: the other members, at most half a second old. */
+  /** A leader lists the other members here. The list is at most half a second old. */
   readonly followers: readonly FollowerStatus[];
   /** See Consensus. */
   readonly isOutOfSpace: boolean;

@@ -88,7 +88,7 @@ export class Consensus {
   #isNotedComplete = false;
   #isScheduled = false;
   #state: "running" | "closing" | "closed" = "running";
-  /** Called with true when all work is finished, with false when the member was abandoned. */
+  /** `#onIdle` is called with true when all work is finished, with false when the member was abandoned. */
   #onIdle: ((isIdle: boolean) => void) | undefined;
   #onDeposed: (() => void) | undefined;
   #ticker: Cancel | undefined;

@@ -5,7 +5,7 @@ import type { Origin } from "./sessions.ts";
 export interface CommittedEntry {
   readonly index: number;
   readonly term: number;
-  /** Empty for the first entry of a term, and for one that changes the configuration. */
+  /** `data` is empty for the first entry of a term, and for one that changes the configuration. */
   readonly data: Uint8Array;
   readonly configuration: Configuration | undefined;
   /** Identifies copies of one proposal; undefined when there can be none. */

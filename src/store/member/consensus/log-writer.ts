@@ -19,7 +19,7 @@ export interface LogWriterOptions {
   readonly wal: Wal;
   readonly reserve: SpaceReserve | undefined;
   readonly isClosed: () => boolean;
-  /** Called after each operation. */
+  /** `onDone` is called after each operation. */
   readonly onDone: () => void;
   /** After a failed operation it is unknown what is durable. */
   readonly onFailed: (error: unknown) => void;

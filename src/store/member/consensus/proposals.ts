@@ -36,11 +36,13 @@ export class Proposals {
   readonly #options: ProposalsOptions;
   /** Neither appended nor sent; ascending by id. */
   #queued: Proposal[] = [];
-  /** Appended to this member's log without an origin, not committed; ascending by index. */
+  /**
+   * These proposals are appended to this member's log without an origin, and are not committed. They ascend by index.
+   */
   readonly #appended: { readonly proposal: Proposal; readonly index: number; readonly term: number }[] = [];
-  /** Sent with their origin, not committed; by id. */
+  /** These proposals were sent with their origin, and are not committed. The key is the id. */
   readonly #sent = new Map<number, Proposal>();
-  /** Those of `#sent` that must be sent again. */
+  /** These proposals of `#sent` must be sent again. */
   #resent: Proposal[] = [];
   /** Every proposal below this id has an outcome. */
   #floor = 1;

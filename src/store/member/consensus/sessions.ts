@@ -29,7 +29,7 @@ interface Session {
   readonly run: number;
   /** Every sequence up to this one is applied or given up. */
   upTo: number;
-  /** Applied, above `upTo`. */
+  /** These ids above `upTo` are applied. */
   readonly above: Set<number>;
 }
 
@@ -43,7 +43,7 @@ export class Sessions {
     return sessions;
   }
 
-  /** Whether a proposal must be applied; false for a copy of an applied one, and for one that was given up. */
+  /** Returns whether a proposal must be applied; false for a copy of an applied one, and for one that was given up. */
   admit(origin: Origin): boolean {
     const { member, run, sequence, floor } = origin;
     assert(floor >= 1 && floor <= sequence, "sessions: a proposal below its own floor");
@@ -75,7 +75,7 @@ export class Sessions {
   }
 }
 
-/** Whether the proposal was applied or given up. */
+/** Returns whether the proposal was applied or given up. */
 export function isSettled(session: SavedSession | undefined, origin: Pick<Origin, "run" | "sequence">): boolean {
   if (session === undefined || session.run < origin.run) return false;
   return session.run > origin.run || origin.sequence <= session.upTo || session.above.includes(origin.sequence);

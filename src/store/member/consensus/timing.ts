@@ -10,7 +10,7 @@ export const heartbeatTicks = 1;
 export const recoveryTicks = 100;
 /** How long a proposal or a read waits for a leader or a quorum. */
 export const requestTimeoutTicks = 70;
-/** A request to the leader that got no answer for so long is sent again. */
+/** A request to the leader that got no answer for this long is sent again. */
 export const resendTicks = 10;
 /** How long closing waits for a leadership transfer. */
 export const transferTimeoutMs = 1_500;

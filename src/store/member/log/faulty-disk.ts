@@ -11,7 +11,7 @@ export interface FaultyDiskOptions {
   readonly random: () => number;
   /** Delay of an operation; none by default. After a crash, no operation completes. */
   readonly delay?: (operation: DiskOperation) => Promise<void>;
-  /** Called for every operation that changes something. */
+  /** `fault` is called for every operation that changes something. */
   readonly fault?: (operation: DiskOperation) => Fault | undefined;
 }
 

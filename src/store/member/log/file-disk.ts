@@ -33,7 +33,7 @@ export function createFileDisk({ syncsInline = false }: FileDiskOptions = {}): D
   };
 }
 
-/** Empty on systems without one: their logs are trusted unless they are torn. */
+/** The result is empty on systems without one: their logs are trusted unless they are torn. */
 function readBootId(): string {
   try {
     return fs.readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();

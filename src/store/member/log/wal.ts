@@ -38,7 +38,7 @@ export interface WalOptions {
 export interface WalContents {
   readonly identity: Identity;
   readonly hardState: HardState;
-  /** Contiguous. */
+  /** The entries are contiguous. */
   readonly entries: readonly Entry[];
   /** Index of the last received snapshot that the log continues; 0 when there was none. */
   readonly snapshotIndex: number;
@@ -52,7 +52,7 @@ const growthMinBytes = 256 * 1024;
 const growthMaxBytes = 4 * 1024 * 1024;
 /** More than any header needs. */
 const headerRoomBytes = 4096;
-/** Always kept free for the hard state and the closing frame, also on a full disk. */
+/** This space is always kept free for the hard state and the closing frame, also on a full disk. */
 const spareBytes = 64 * 1024;
 /** Upper limit of the bytes that the encoding adds to the data of an entry. */
 export const entryOverheadBytes = 32;
@@ -75,7 +75,7 @@ export class Wal {
   readonly #options: WalOptions;
   readonly #identity: Identity;
   readonly #writer = new ByteWriter(64 * 1024);
-  /** Oldest first; the last is the active one. */
+  /** The oldest segment is first, and the last is the active one. */
   readonly #segments: Segment[];
   #active: ActiveSegment;
   #sequence: number;
@@ -102,7 +102,7 @@ export class Wal {
     return new Wal(options, identity, { segments: [active.segment], active, sequence: 1, run: 0, hardState });
   }
 
-  /** Undefined when there is no log. Throws DamageError when the log cannot be trusted. */
+  /** Resolves with undefined when there is no log. Throws DamageError when the log cannot be trusted. */
   static async open(options: WalOptions): Promise<{ readonly wal: Wal; readonly contents: WalContents } | undefined> {
     const { disk, directory } = options;
     const names = (await disk.list(directory)).sort();
@@ -145,13 +145,15 @@ export class Wal {
     return this.#bytesAppended;
   }
 
-  /** Whether entries of `bytes` in total, overhead included, can be appended. If not, `reserve` is needed first. */
+  /**
+   * Returns whether entries of `bytes` in total, overhead included, can be appended. If not, `reserve` is needed first.
+   */
   hasRoomFor(bytes: number): boolean {
     const { end, file } = this.#active;
     return end < this.#segmentSizeBytes && end + frameSizeMax(bytes) + spareBytes <= file.sizeBytes;
   }
 
-  /** Whether a frame without entries fits into the space that is always kept free. */
+  /** Returns whether a frame without entries fits into the space that is always kept free. */
   get hasSpareRoom(): boolean {
     const { end, file } = this.#active;
     return end + frameSizeMax(0) <= file.sizeBytes;
@@ -410,8 +412,8 @@ class LogReader {
 const segmentName = /^[0-9a-f]{16}\.log$/;
 
 /**
- * Written under a temporary name and renamed, so that every segment has a complete header. `zeros`: an existing file that
- * becomes the segment.
+ * A segment is written under a temporary name and renamed, so that every segment has a complete header. `zeros`: an
+ * existing file that becomes the segment.
  */
 async function createSegment(
   options: WalOptions,

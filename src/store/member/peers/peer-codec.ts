@@ -26,7 +26,7 @@ export type PeerMessage =
     }
   /** See state-check.ts. */
   | StateDigest
-  /** Sent by the leader to a member that was removed and may not know it. */
+  /** The leader sends this message to a member that was removed and may not know it. */
   | { readonly type: "removed" };
 
 /**
@@ -120,7 +120,7 @@ export function encodePeerMessage(peerMessage: PeerMessage): Uint8Array {
   return scratch.take();
 }
 
-/** Undefined for an unknown kind, which a newer version may have. The bytes must not be changed afterwards. */
+/** Returns undefined for an unknown kind, which a newer version may have. The bytes must not be changed afterwards. */
 export function decodePeerMessage(bytes: Uint8Array): PeerMessage | undefined {
   const reader = new ByteReader(bytes);
   const type = kinds[reader.byte()];

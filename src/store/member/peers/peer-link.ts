@@ -30,12 +30,12 @@ export interface PeerLinkOptions {
   readonly memberId: MemberId;
   /** The member that must be at the other end; undefined when any other member of the cluster may be. */
   readonly expected: MemberId | undefined;
-  /** Undefined when the other end decides it. */
+  /** `purpose` is undefined when the other end decides it. */
   readonly purpose: PeerPurpose | undefined;
   readonly onOpen: (link: PeerLink) => void;
   /** The payload is valid only during the call. */
   readonly onFrame: (link: PeerLink, kind: PeerFrameKind, payload: Uint8Array) => void;
-  /** Called once, from any state. */
+  /** `onClosed` is called once, from any state. */
   readonly onClosed: (link: PeerLink, reason: string) => void;
 }
 
@@ -123,13 +123,15 @@ export class PeerLink {
     return this.#output.bytes;
   }
 
-  /** Written at the end of this turn of the event loop, together with other frames. Only on an open link. */
+  /**
+   * The frame is written at the end of this turn of the event loop, together with other frames. The link must be open.
+   */
   send(kind: PeerFrameKind, payload: Uint8Array): void {
     this.#output.frames.push(kind, payload);
     if (!this.#writer.isBlocked) this.#writer.schedule(queueMicrotask);
   }
 
-  /** Called regularly. Sends a ping on an idle connection, and closes it when the other end is silent. */
+  /** `beat` is called regularly. Sends a ping on an idle connection, and closes it when the other end is silent. */
   beat(): void {
     if (this.#state !== "open") return;
     if (++this.#silentBeats > silentBeatsMax) return this.fail("nothing was heard from it");

@@ -2,7 +2,7 @@
 import type { MemberId } from "#store/raft/index.ts";
 
 export interface PeerTransport {
-  /** Called once, before anything else. */
+  /** `start` is called once, before anything else. */
   start(handler: PeerHandler): void;
   /** Sets the addresses of the other members. Connections to members that are left out are closed. */
   setPeers(addresses: ReadonlyMap<MemberId, string>): void;

@@ -29,7 +29,7 @@ export interface TlsPeersOptions {
 
 export interface TlsPeers extends PeerTransport {
   readonly port: number;
-  /** Used for new connections; existing ones are not checked again. */
+  /** The new settings are used for new connections; existing ones are not checked again. */
   reload(tls: PeerTls): void;
 }
 

@@ -45,7 +45,7 @@ interface SavedMeta extends SnapshotMeta {
   readonly compactRevision: number;
   /** Digest of the state. Absent in snapshots of earlier versions, whose `digest` was computed differently. */
   readonly stateDigest?: number;
-  /** Absent when the member never had others. */
+  /** `sessions` is absent when the member never had others. */
   readonly sessions?: readonly SavedSession[];
 }
 
@@ -154,7 +154,7 @@ export class SnapshotReader {
   #keys = 0;
   #isComplete = false;
 
-  /** Undefined until the last payload was read. */
+  /** Returns undefined until the last payload was read. */
   get contents(): SnapshotContents | undefined {
     if (!this.#isComplete) return undefined;
     const { index, term, configuration, sessions } = this.#meta!;

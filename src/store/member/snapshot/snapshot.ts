@@ -26,7 +26,7 @@ export interface SnapshotTarget extends SnapshotDirectory {
   readonly identity: Identity;
   /** Start value of the checksums of the file. */
   readonly seed: number;
-  /** Called between chunks. */
+  /** `isCancelled` is called between chunks. */
   readonly isCancelled: () => boolean;
 }
 
@@ -35,7 +35,7 @@ export interface LoadedSnapshot extends SnapshotContents {
   readonly sizeBytes: number;
 }
 
-/** Synced in steps of this size: one large sync at the end would delay the small ones of the log. */
+/** A snapshot is synced in steps of this size: one large sync at the end would delay the small ones of the log. */
 const syncStepBytes = 4 * 1024 * 1024;
 /** Frames are read in pieces of this size; a single frame may be larger. */
 const readStepBytes = 1024 * 1024;
@@ -244,7 +244,7 @@ class SnapshotFrames {
     return new SnapshotFrames(path, file, await file.read(0, readStepBytes));
   }
 
-  /** Undefined at the end of the file. Throws DamageError. */
+  /** Resolves with undefined at the end of the file. Throws DamageError. */
   async next(): Promise<Uint8Array | undefined> {
     for (let length = readStepBytes; ; length *= 2) {
       const id = { seed: this.#seed, sequence: this.#sequence };

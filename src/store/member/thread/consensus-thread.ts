@@ -18,7 +18,7 @@ export interface ThreadSetup {
   /** See MemberOptions. */
   readonly reserveBytes?: number;
   readonly logLevel: LogLevel;
-  /** Absent when the member stays alone. */
+  /** `peers` is absent when the member stays alone. */
   readonly peers?: Omit<TlsPeersOptions, "world">;
 }
 

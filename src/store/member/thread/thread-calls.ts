@@ -31,7 +31,7 @@ export class ThreadCalls {
     return answer;
   }
 
-  /** False when the message is neither a call nor part of a stream. */
+  /** Returns false when the message is neither a call nor part of a stream. */
   take(message: ThreadMessage): boolean {
     switch (message.type) {
       case "call":

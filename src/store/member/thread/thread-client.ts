@@ -51,7 +51,7 @@ const proposalsBytesMax = 240 * 1024;
 export class ThreadClient implements ConsensusHost {
   readonly #port: Port;
   readonly #calls: ThreadCalls;
-  /** Called when the thread can end. */
+  /** `#onEnd` is called when the thread can end. */
   readonly #onEnd: () => void;
   #events: ConsensusHostEvents | undefined;
   #memberId: MemberId = 0;
@@ -59,7 +59,7 @@ export class ThreadClient implements ConsensusHost {
   #configuration: Configuration = { voters: [], learners: [] };
   #followers: readonly FollowerStatus[] = [];
   #snapshotsTaken = 0;
-  /** Sent together at the end of this turn of the event loop. */
+  /** The proposals are sent together at the end of this turn of the event loop. */
   readonly #proposals = new ByteWriter(slotBytesMax);
   readonly #slots = new SharedSlots();
   #read: number | undefined;

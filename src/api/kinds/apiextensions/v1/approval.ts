@@ -15,7 +15,7 @@ export interface Approval {
 
 export const approvalField = `metadata.annotations[${annotation}]`;
 
-/** Undefined for groups that need no approval. */
+/** Returns undefined for groups that need no approval. */
 export function approvalOf(
   group: string,
   annotations: Readonly<Record<string, string>> | undefined,

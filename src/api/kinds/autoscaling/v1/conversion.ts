@@ -84,7 +84,7 @@ function withoutAnnotations(metadata: KubeObject["metadata"]): KubeObject["metad
   return own.length === 0 ? rest : { ...rest, annotations: Object.fromEntries(own) };
 }
 
-/** Undefined for invalid JSON, which a user may have written. */
+/** Returns undefined for invalid JSON, which a user may have written. */
 function parse<T>(text: string | undefined): T | undefined {
   if (text === undefined) return undefined;
   try {

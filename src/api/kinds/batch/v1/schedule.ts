@@ -39,7 +39,10 @@ export type Schedule =
       readonly days: ReadonlySet<number>;
       readonly months: ReadonlySet<number>;
       readonly weekdays: ReadonlySet<number>;
-      /** True if both days of the month and weekdays are restricted. Then a day must match only one of the two. */
+      /**
+       * `isEitherDay` is true if both days of the month and weekdays are restricted. Then a day must match only one of
+       * the two.
+       */
       readonly isEitherDay: boolean;
     };
 

@@ -30,7 +30,7 @@ export function certificatePem(der: Uint8Array): string {
   return `-----BEGIN CERTIFICATE-----\n${der.toBase64().replace(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
 }
 
-/** Undefined if the field holds a certificate request. */
+/** Returns undefined if the field holds a certificate request. */
 export function requestProblem(base64: string): string | undefined {
   const [block] = pemBlocks(base64);
   if (block?.label !== "CERTIFICATE REQUEST") return "PEM block type must be CERTIFICATE REQUEST";

@@ -9,7 +9,7 @@ export interface RequestedCertificate {
   readonly organizations: readonly string[];
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
-  /** Whether there are names of other types, e.g. mail addresses or URIs. */
+  /** `hasOtherNames` says whether there are names of other types, e.g. mail addresses or URIs. */
   readonly hasOtherNames: boolean;
   /** SPKI, DER in base64. */
   readonly publicKey: string;

@@ -20,7 +20,7 @@ export function validateSignerAnnotations(annotations: Record<string, string> | 
   return Object.keys(annotations ?? {}).flatMap((key) => validateDomainPrefixedPath(key.toLowerCase(), path));
 }
 
-/** `example.com/some-signer` */
+/** A valid name looks like `example.com/some-signer`. */
 export function validateSignerName(name: string, path: string): FieldError[] {
   const segments = name.split("/");
   const [domain = "", signer = ""] = segments;

@@ -20,7 +20,7 @@ const utcTimeTag = 0x17;
 const basicConstraintsId = "551d13";
 const alternativeNameId = "551d11";
 
-/** Undefined if `der` is no certificate. */
+/** Returns undefined if `der` is no certificate. */
 export function readCertificate(der: Uint8Array): CertificateContent | undefined {
   const whole = readElements(der);
   const parts = whole?.length === 1 ? children(whole[0]!) : [];

@@ -96,7 +96,7 @@ function validateAmount(name: string, text: string, path: string): FieldError[] 
   return [...errors, ...faults];
 }
 
-/** Whether the quota has a standard resource that cannot be combined with `scope`. */
+/** Returns whether the quota has a standard resource that cannot be combined with `scope`. */
 function isOutOfScope({ hard }: ResourceQuotaSpec, scope: string): boolean {
   const covered = scopes[scope];
   return covered !== undefined && Object.keys(hard ?? {}).some((name) => isStandard(name) && !covered.includes(name));

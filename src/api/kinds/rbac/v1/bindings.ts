@@ -29,8 +29,8 @@ export function defaultBinding(binding: AnyBinding): void {
 interface BindingRules {
   readonly roleKinds: readonly string[];
   /**
-   * Whether the binding has a namespace. Then, as upstream, subjects without one are valid, although they match no
-   * account.
+   * `namespaced` says whether the binding has a namespace. Then, as upstream, subjects without one are valid, although
+   * they match no account.
    */
   readonly namespaced: boolean;
 }

@@ -17,8 +17,8 @@ import { noNode, passes, type FilterStatuses } from "./filter-statuses.ts";
 export const namesClaim = -2;
 
 /**
- * Equal for all pods that can share a table. Undefined if a claim has its devices already, because their place is its
- * own.
+ * The key is equal for all pods that can share a table. Undefined if a claim has its devices already, because their
+ * place is its own.
  */
 export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | undefined {
   const claims: readonly ResourceClaim[] = claimsOf(pod, devices);

@@ -30,11 +30,11 @@ export interface DomainCheck {
   readonly missing: number;
   /** Status of a node whose domain has fewer pods than `min` or more than `max`. */
   readonly outside: number;
-  /** Set for topology spread, whose `max` follows from the counts (`DomainWhatIf`). */
+  /** `spread` is set for topology spread, whose `max` follows from the counts (`DomainWhatIf`). */
   readonly spread?: SpreadLimit;
   /**
-   * Set for required affinity that the pod itself satisfies: the counts of all its terms. `min` is 0 while no pod
-   * satisfies it.
+   * `selfAffinity` is set for required affinity that the pod itself satisfies: the counts of all its terms. `min` is 0
+   * while no pod satisfies it.
    */
   readonly selfAffinity?: readonly DomainCounts[];
 }

@@ -158,7 +158,8 @@ export class PreparedFilters {
   }
 
   /**
-   * Whether `statusWithout` is right for a cluster in which these pods come or leave. It does not count their volumes.
+   * Returns whether `statusWithout` is right for a cluster in which these pods come or leave. It does not count their
+   * volumes.
    */
   canCompute(pods: readonly PodInfo[]): boolean {
     const { volumeFilters, otherFilters } = this.tables;

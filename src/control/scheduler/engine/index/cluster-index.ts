@@ -87,7 +87,7 @@ export class ClusterIndex implements ClusterObserver {
     return topology;
   }
 
-  /** Whether any placed pod has a lower priority than this. */
+  /** Returns whether any placed pod has a lower priority than this. */
   hasPodsBelow(priority: number): boolean {
     for (const each of this.#priorities.keys()) if (each < priority) return true;
     return false;

@@ -60,7 +60,7 @@ export class ExistingTerms {
   }
 }
 
-/** How many terms of a template equal this one. */
+/** Says how many terms of a template equal this one. */
 export function timesStated(kind: TermKind, term: PodTerm, { terms }: PodTemplate): number {
   const own = terms[kind];
   if (own.length === 0) return 0;

@@ -99,7 +99,7 @@ export class DomainCounts {
     }
   }
 
-  /** What the moves would add to the sum of the node's domain. */
+  /** Returns what the moves would add to the sum of the node's domain. */
   changeBy(slot: number, { leaving, coming }: PodMoves): number {
     if (this.#isIncluded[slot] !== 1) return 0;
     const { membership } = this.count;

@@ -27,7 +27,7 @@ export class Slots {
     return this.#nodes.length;
   }
 
-  /** Undefined if the slot is free, or only pods of a missing node are known. */
+  /** Returns undefined if the slot is free, or only pods of a missing node are known. */
   at(slot: number): NodeInfo | undefined {
     const info = this.#nodes[slot];
     return info?.node && info;
@@ -72,7 +72,10 @@ export class ChangeLog {
     return this.#end;
   }
 
-  /** Whether a reader must look at all nodes, because changes are overwritten or there are more of them than nodes. */
+  /**
+   * Returns whether a reader must look at all nodes, because changes are overwritten or there are more of them than
+   * nodes.
+   */
   isLost(since: number, nodes: number): boolean {
     return this.#end - since > Math.min(logSize, nodes);
   }

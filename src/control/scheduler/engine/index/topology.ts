@@ -33,7 +33,7 @@ export class Topology {
     return this.#ids.size + Math.min(1, this.#unlabelled.size);
   }
 
-  /** Whether each node is a domain of its own. */
+  /** Returns whether each node is a domain of its own. */
   get isByNode(): boolean {
     return this.#sharedCount === 0;
   }

@@ -29,9 +29,9 @@ export interface PreemptorOptions {
   /** The node that the pod is nominated for. */
   readonly nominated: NodeInfo | undefined;
   readonly seed: number;
-  /** Absent if a plugin refused all nodes at once. */
+  /** `filters` is absent if a plugin refused all nodes at once. */
   readonly filters?: PreparedFilters;
-  /** Whether only resources decide, for this pod and for the pods nominated before it. */
+  /** `isAboutResources` says whether only resources decide, for this pod and for the pods nominated before it. */
   readonly isAboutResources?: boolean;
 }
 

@@ -55,7 +55,7 @@ interface NodeClass {
    * pods on the node if each node is a domain.
    */
   readonly digits: readonly number[];
-  /** Whether the nodes have the topology labels that scores of spread need. */
+  /** `isScored` says whether the nodes have the topology labels that scores of spread need. */
   readonly isScored: boolean;
   /** Number of nodes that fit as far as `nodeFit` and `resourceFit` know. */
   nodes: number;

@@ -22,7 +22,7 @@ export function snapshot(from: string, to: string): void {
   withDirectory(from, (source) => controlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source)));
 }
 
-/** False if the files must be removed one by one: a container has made a subvolume inside. */
+/** Returns false if the files must be removed one by one: a container has made a subvolume inside. */
 export function destroySubvolume(path: string): boolean {
   if (controlDirectory(dirname(path), requests.destroy, volumeArguments(path, 0), ["ENOTEMPTY", "EPERM"])) return true;
   // Deleting a file takes space, too.
@@ -38,7 +38,7 @@ export function limitSubvolume(path: string, sizeBytes: number): string | undefi
   return isSet ? undefined : 'quotas are off; run "btrfs quota enable" for the file system of the data directory';
 }
 
-/** struct btrfs_ioctl_vol_args */
+/** Builds a `struct btrfs_ioctl_vol_args`. */
 function volumeArguments(path: string, source: number): Uint8Array {
   const bytes = Buffer.alloc(4096);
   bytes.writeBigInt64LE(BigInt(source));

@@ -37,7 +37,9 @@ export async function growDisk(device: string, target: string): Promise<void> {
   else throw new Error(`a file system of the type ${type} cannot grow while it is mounted`);
 }
 
-/** Undefined for a device without any signature. Throws if it holds something else, such as partitions. */
+/**
+ * Resolves with undefined for a device without any signature. Throws if it holds something else, such as partitions.
+ */
 async function fileSystemOn(device: string): Promise<string | undefined> {
   // blkid also finds nothing on a device that it cannot read.
   await using file = await open(device);

@@ -28,7 +28,7 @@ afterEach(async () => {
   for (const folder of folders.splice(0)) await unmountTree(folder);
 });
 
-/** Undefined where the machine lacks the program or the kernel the feature. */
+/** Resolves with undefined where the machine lacks the program or the kernel the feature. */
 async function newFileSystem(make: readonly string[], options: string): Promise<string | undefined> {
   const folder = newFolder();
   const image = join(folder, "image");
@@ -137,7 +137,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   });
 });
 
-/** Undefined where the machine has no free loop device or lacks a program. */
+/** Resolves with undefined where the machine has no free loop device or lacks a program. */
 async function newDisk() {
   const folder = newFolder();
   const image = join(folder, "image");

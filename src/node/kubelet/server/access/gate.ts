@@ -11,7 +11,7 @@ export type Peer =
       readonly type: "user";
       readonly username: string;
       readonly groups: readonly string[];
-      /** SPKI, PEM. */
+      /** The key is SPKI in PEM. */
       readonly publicKey: string;
     }
   | undefined;

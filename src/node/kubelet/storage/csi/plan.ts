@@ -7,7 +7,7 @@ import type { VolumeRequest } from "../volume-plugin.ts";
 import { accessModes, nodeCapabilities, type VolumeCapability } from "./node-api.ts";
 
 export interface CsiFacts extends Omit<VolumeRequest, "signal"> {
-  /** Undefined for a driver without a CSIDriver. */
+  /** `object` is undefined for a driver without a CSIDriver. */
   readonly object: CSIDriver | undefined;
   /** Numbers of `nodeCapabilities`. */
   readonly capabilities: ReadonlySet<number>;
@@ -30,7 +30,7 @@ export interface CsiPlan {
   readonly readOnly: boolean;
   readonly takesGroup: boolean;
   readonly attributes: Readonly<Record<string, string>>;
-  /** Added to the attributes when the volume is published. */
+  /** These entries are added to the attributes when the volume is published. */
   readonly podInfo: Readonly<Record<string, string>>;
   readonly stageSecret: SecretReference | undefined;
   readonly publishSecret: SecretReference | undefined;

@@ -16,7 +16,7 @@ export interface VolumeRecord {
   readonly attachmentID: string;
   readonly volumeLifecycleMode: "Persistent" | "Ephemeral";
   readonly podUid: string;
-  /** Empty if the driver has certainly mounted nothing. */
+  /** `stagedAt` is empty if the driver has certainly mounted nothing. */
   readonly stagedAt: string;
   readonly publishedAt: string;
 }

@@ -8,7 +8,7 @@ export interface HostFacts {
   readonly platform: string;
   readonly uid: number;
   readonly kernelRelease: string;
-  /** /proc/filesystems */
+  /** The text of /proc/filesystems. */
   readonly fileSystems: string;
   /** Names below /proc/self/ns. */
   readonly namespaces: readonly string[];

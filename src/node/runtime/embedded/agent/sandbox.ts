@@ -81,7 +81,7 @@ export class Sandbox {
     return this.record.id;
   }
 
-  /** Whether the sandbox runs. It does so also while its shim is being replaced. */
+  /** Returns whether the sandbox runs. It does so also while its shim is being replaced. */
   get live(): boolean {
     return this.#unwatch !== undefined;
   }
@@ -291,7 +291,7 @@ export class Sandbox {
     }
   }
 
-  /** Undefined when it has ended, and for sandboxes that have a shim of their own. */
+  /** Returns undefined when it has ended, and for sandboxes that have a shim of their own. */
   #pause(): ProcessIdentity | undefined {
     const identity = readJson<ProcessIdentity>(pauseRecordPath(this.#host, this.id));
     return isAlive(identity) ? identity : undefined;

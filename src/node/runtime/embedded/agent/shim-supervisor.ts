@@ -75,7 +75,7 @@ export class ShimSupervisor {
     return false;
   }
 
-  /** Undefined when the shim has ended before it listened. */
+  /** Resolves with undefined when the shim has ended before it listened. */
   async #connect(): Promise<Connection | undefined> {
     const known = readJson<ShimRecord>(shimRecordPath(this.#paths));
     const shim = isAlive(known) ? known : this.#spawn();
@@ -125,7 +125,10 @@ export async function retireShim(paths: Paths): Promise<void> {
   }
 }
 
-/** What a shim inherits: the binary, and the namespaces in which it finds the agent's mounts and the host's network. */
+/**
+ * Returns what a shim inherits: the binary, and the namespaces in which it finds the agent's mounts and the host's
+ * network.
+ */
 function originOf([executable = ""]: readonly string[]): string {
   const { dev, ino, mtimeMs } = statSync(executable);
   const namespaces = ["mnt", "net", "uts", "ipc"].map((kind) => readlinkSync(`/proc/thread-self/ns/${kind}`));

@@ -17,7 +17,7 @@ import {
   verdicts,
 } from "./program.ts";
 
-/** BPF_MAXINSNS */
+/** The limit is the kernel's BPF_MAXINSNS. */
 const instructionsMax = 4096;
 /** From here on, arm has calls of its own. Their numbers say nothing about their age. */
 const armPrivateBase = 0x0f0000;

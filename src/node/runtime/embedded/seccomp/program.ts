@@ -17,7 +17,7 @@ const auditNumbers: Readonly<Record<Abi, number>> = {
 /** The x32 ABI has the audit number of x64, and this bit in the numbers of its calls. */
 const x32Bit = 0x40000000;
 
-/** Undefined if the ABI has no such call. */
+/** Returns undefined if the ABI has no such call. */
 export function numberOfCall(name: string, abi: Abi): number | undefined {
   if (!Object.hasOwn(systemCalls, name)) return undefined;
   const number = systemCalls[name as keyof typeof systemCalls][abis.indexOf(abi)]!;

@@ -18,7 +18,7 @@ export function createFence(): number {
   return systemCall("timerfd_create", "create fence", CLOCK.BOOTTIME, O.CLOEXEC);
 }
 
-/** 0 before the first `extendFence`, and after the end. */
+/** The result is 0 before the first `extendFence`, and after the end. */
 export function fenceLeftMs(fence: number): number {
   const arena = new Arena();
   const timer = new BigInt64Array(4);

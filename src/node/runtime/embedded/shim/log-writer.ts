@@ -24,7 +24,7 @@ export const lineBytesMax = 16 * 1024;
 export class LogWriter {
   readonly #options: LogWriterOptions;
   readonly #rest = { stdout: new Uint8Array(0), stderr: new Uint8Array(0) };
-  /** Undefined while the file cannot be opened. */
+  /** `#fd` is undefined while the file cannot be opened. */
   #fd: number | undefined;
   #size = 0;
   #droppedLines = 0;

@@ -30,13 +30,13 @@ export interface MonitorStart {
   readonly paths: Paths;
   readonly container: ContainerRecord;
   readonly pause: Pause;
-  /** `monitorProgram`, open. */
+  /** An open descriptor of `monitorProgram`. */
   readonly program: number;
   readonly streams: Streams;
   /** New namespaces of the monitor's child, and a PID namespace that it joins. */
   readonly cloneFlags: number;
   readonly pidNamespace: number | undefined;
-  /** What the child does, and the descriptors that it needs for that. */
+  /** Returns what the child does, and the descriptors that it needs for that. */
   readonly steps: (statusFd: number, pidFile: number) => readonly Step[];
   readonly files: readonly (number | undefined)[];
   /** Runs beside the steps, with the pid of the container's process. When it rejects, so does the start. */
@@ -51,7 +51,7 @@ export class Monitor {
   readonly startedAtMs: number;
   /** The caller closes them. */
   readonly streams: Streams;
-  /** Undefined when the monitor was killed. The container may still run then. */
+  /** `exited` is undefined when the monitor was killed. The container may still run then. */
   readonly exited: Promise<ContainerExit | undefined>;
   readonly #files: OwnFiles;
 
@@ -75,7 +75,9 @@ export class Monitor {
     }
   }
 
-  /** Undefined when the monitor has ended, or when the shim that started it ended before the start was complete. */
+  /**
+   * Returns undefined when the monitor has ended, or when the shim that started it ended before the start was complete.
+   */
   static adopt(paths: Paths, container: ContainerRecord): Monitor | undefined {
     const handle = openProcess(readJson<ProcessIdentity>(monitorRecordPath(paths, container.id)));
     if (handle === undefined) return undefined;

@@ -77,7 +77,7 @@ export interface ShimContext {
   readonly cgroups: CgroupLayout | undefined;
   readonly pause: Pause;
   readonly openProgram: OpenProgram;
-  /** Undefined when the container does not run. */
+  /** Returns undefined when the container does not run. */
   readonly pidOf: (containerId: string) => number | undefined;
   readonly changed: (container: ShimContainer) => void;
   readonly stateFiles: StateFiles;

@@ -35,7 +35,7 @@ export const podColumns: readonly TableColumn<Pod>[] = [
 ];
 
 export interface PodSummary {
-  /** `1/2` */
+  /** An example is `1/2`. */
   readonly ready: string;
   /** `Running`, `Init:0/1`, `CrashLoopBackOff`, `Terminating`, … */
   readonly status: string;

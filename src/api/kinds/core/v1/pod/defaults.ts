@@ -20,7 +20,6 @@ import { normalizeQuantityField, normalizeResourceList } from "./resources.ts";
 
 const defaultSchedulerName = "default-scheduler";
 const defaultGracePeriodSeconds = 30;
-/** Octal 0644. */
 const defaultFileMode = 0o644;
 const defaultTokenExpirationSeconds = 3600;
 

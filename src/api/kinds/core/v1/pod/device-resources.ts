@@ -12,7 +12,7 @@ const classPrefix = "deviceclass.resource.kubernetes.io/";
 /** The extended resources that the pod requests and that are not in its claim yet. */
 export function deviceResources({ spec, status }: Pod): readonly string[] {
   const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
-  // Called for every pod; most request no such resource.
+  // This runs for every pod, and most request no such resource.
   if (!containers.some(({ resources }) => Object.keys(resources?.requests ?? {}).some(isDeviceResource))) return none;
   const met = status?.extendedResourceClaimStatus?.requestMappings.map(({ resourceName }) => resourceName) ?? [];
   const asked = [...aggregateRequests(spec!)].flatMap(([name, { nanos }]) => (nanos > 0n ? [name] : []));

@@ -1,6 +1,6 @@
 /**
  * `kubun.dev/fence-after: 10s` guarantees that a pod never runs twice. A node that has had no connection to the cluster
- * for so long stops the pod. The pod is replaced only after that time.
+ * for that time stops the pod. The pod is replaced only afterwards.
  */
 import { parseDuration } from "#lib/base/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -9,13 +9,13 @@ export const fenceAnnotation = "kubun.dev/fence-after";
 /** With a shorter time, a few late heartbeats would stop pods. */
 const fenceMsMin = 5_000;
 
-/** Undefined if the pod has no fence. */
+/** Returns undefined if the pod has no fence. */
 export function fenceAfterMs(pod: Pod): number | undefined {
   const value = pod.metadata.annotations?.[fenceAnnotation];
   return value === undefined ? undefined : parseFence(value);
 }
 
-/** Undefined if the text is not a duration, or too short. */
+/** Returns undefined if the text is not a duration, or too short. */
 export function parseFence(value: string): number | undefined {
   const ms = parseDuration(value);
   return ms === undefined || ms < fenceMsMin ? undefined : ms;

@@ -13,19 +13,19 @@ const none: readonly string[] = [];
 
 /** `namespace/name` of each existing claim of the pod. */
 export function resourceClaimKeys(pod: Pod): readonly string[] {
-  // Called for every pod; most have no claims.
+  // This runs for every pod, and most have no claims.
   if (!hasResourceClaims(pod)) return none;
   const named = (pod.spec?.resourceClaims ?? []).map((each) => resourceClaimName(pod, each));
   const names = [...named, pod.status?.extendedResourceClaimStatus?.resourceClaimName];
   return [...new Set(names)].flatMap((name) => (name ? [`${pod.metadata.namespace}/${name}`] : []));
 }
 
-/** Undefined if the claim is not made yet, or is not needed, which the status of the pod says. */
+/** Returns undefined if the claim is not made yet, or is not needed, which the status of the pod says. */
 export function resourceClaimName(pod: Pod, claim: PodResourceClaim): string | undefined {
   return claim.resourceClaimName ?? statusOf(pod, claim)?.resourceClaimName;
 }
 
-/** Whether the claim is still to be made from its template. */
+/** Returns whether the claim is still to be made from its template. */
 export function isClaimToBeMade(pod: Pod, claim: PodResourceClaim): boolean {
   return claim.resourceClaimTemplateName !== undefined && !statusOf(pod, claim);
 }

@@ -68,7 +68,7 @@ export const isOvercommitAllowed = (name: string): boolean => isNativeResource(n
 interface ResourceRules {
   /** The names in `spec.resourceClaims`. Undefined where claims are not possible. */
   readonly claimNames?: ReadonlySet<string>;
-  /** Whether these are pod-level resources, which support fewer names. */
+  /** `podLevel` says whether these are pod-level resources, which support fewer names. */
   readonly podLevel?: boolean;
 }
 

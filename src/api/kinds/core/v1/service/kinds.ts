@@ -17,6 +17,6 @@ export const isExternallyAccessible = ({ spec }: Service): boolean =>
   spec?.type === "NodePort" ||
   (spec?.type === "ClusterIP" && (spec.externalIPs?.length ?? 0) > 0);
 
-/** Whether load balancers need a health check port, which tells them if a node has endpoints. */
+/** Returns whether load balancers need a health check port, which tells them if a node has endpoints. */
 export const needsHealthCheckPort = (service: Service): boolean =>
   isLoadBalancer(service) && service.spec?.externalTrafficPolicy === "Local";
