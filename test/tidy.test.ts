@@ -1,4 +1,4 @@
-/** Rules for the sources that a program can check: layers, use of clock and system, plain code, links. */
+/** Rules for the sources that a program can check: layers, use of clock and system, plain code, comments, links. */
 import { describe, expect, test } from "bun:test";
 import { Glob } from "bun";
 import { exists } from "node:fs/promises";
@@ -307,6 +307,26 @@ const leftovers = new RegExp(
   ["TO" + "DO", "FIX" + "ME", "X" + "XX", "HA" + "CK"].map((word) => `\\b${word}\\b`).join("|"),
 );
 
+/** Comments that are fragments or riddles, and the alternative. The patterns match the result of `commentsOf`. */
+const unclearComments: readonly { readonly pattern: RegExp; readonly instead: string }[] = [
+  { pattern: /^(Of|That)\b/, instead: "begin with the subject" },
+  {
+    pattern: /^(As|By|For|From|In|Like|Per|With|Without) [^,.:;]*([.:;]( |$)|$)/,
+    instead: "begin with the subject, or put a comma before it",
+  },
+  { pattern: /(^|\. )(Absent|Default|Empty|False|True|Undefined|0): /, instead: "write a sentence, not a label" },
+  { pattern: /\b(nobody|whoever)\b/i, instead: "name the subject" },
+];
+
+/** Paths that documents name although Git does not have them: a generated file, and folders of the data directory. */
+const pathsOutsideOfGit: ReadonlySet<string> = new Set([
+  "src/api/data/descriptions.generated.txt",
+  "backups",
+  "kubelet/logs",
+  "kubelet/snapshots",
+  "runtime/programs",
+]);
+
 interface SourceFile {
   readonly path: string;
   readonly folder: string;
@@ -425,6 +445,25 @@ describe("tidy", () => {
     expect(sources.filter((file) => leftovers.test(file.text)).map((file) => file.path)).toEqual([]);
   });
 
+  test("comments are sentences with a subject", () => {
+    const wrong = sources
+      .filter(({ path }) => /^(src|cmd)\//.test(path) && !path.startsWith("src/api/types/"))
+      .flatMap(({ path, text }) => unclearCommentsOf(text).map((problem) => `${path}: ${problem}`));
+    expect(wrong).toEqual([]);
+  });
+
+  test.each([
+    ["/** Of a server. */", 1],
+    ["  // As upstream.", 1],
+    ["/**\n * For `a, b`\n * only.\n */", 1],
+    ["/** The port. Absent: none. */", 1],
+    ["/** Nobody waits. */", 1],
+    ["/** With 0, the kernel chooses a port. */", 0],
+    ["// The user `nobody` owns it.\n// Of course.", 0],
+  ])("the comment %j has %d problems", (text, count) => {
+    expect(unclearCommentsOf(text)).toHaveLength(count);
+  });
+
   test("no skipped or focused tests without a condition", () => {
     const pattern = /\b(test|describe|it)\.(only|todo|skip)\(/;
     const wrong = sources.filter((file) => isTest(file.path) && pattern.test(stripComments(file.text)));
@@ -462,6 +501,35 @@ describe("tidy", () => {
     expect(broken).toEqual([]);
   });
 
+  test("paths in ARCHITECTURE.md and in the READMEs of src exist", async () => {
+    const files = ["src", "cmd", "test", "bench", "scripts", "docs"].flatMap((folder) => [
+      ...new Glob(`${folder}/**`).scanSync(),
+    ]);
+    const missing: string[] = [];
+    for (const document of ["ARCHITECTURE.md", ...new Glob("src/**/README.md").scanSync()]) {
+      const folder = posix.dirname(document);
+      const below = files.filter((file) => folder === "." || file.startsWith(`${folder}/`));
+      for (const path of pathsIn(await Bun.file(document).text())) {
+        // A path may leave out the folders between the document and the file.
+        if (pathsOutsideOfGit.has(path) || below.some((file) => `/${file}/`.includes(`/${path}/`))) continue;
+        const candidates = [folder, posix.dirname(folder), "src", "."].map((base) => exists(posix.join(base, path)));
+        if (!(await Promise.all(candidates)).includes(true)) missing.push(`${document}: ${path}`);
+      }
+    }
+    expect(missing).toEqual([]);
+  });
+
+  test("the index of decisions has every note, with its title", async () => {
+    const index = await Bun.file("docs/decisions/README.md").text();
+    const missing: string[] = [];
+    for (const name of new Glob("[0-9]*.md").scanSync("docs/decisions")) {
+      const [heading = ""] = (await Bun.file(`docs/decisions/${name}`).text()).split("\n");
+      const entry = `- [${heading.slice("# ".length)}](${name})`;
+      if (!index.includes(entry)) missing.push(entry);
+    }
+    expect(missing).toEqual([]);
+  });
+
   test("every folder of src has a README", async () => {
     const missing: string[] = [];
     for (const folder of Object.keys(layers)) {
@@ -479,6 +547,33 @@ async function anchorsOf(path: string): Promise<readonly string[]> {
       .toLowerCase()
       .replace(/[^\w\- ]/g, "")
       .replaceAll(" ", "-"),
+  );
+}
+
+/** Returns the code spans of a document that name a source file, end with a slash, or begin with a folder of ours. */
+function pathsIn(markdown: string): readonly string[] {
+  const rooms = Object.keys(layers).map((folder) => folder.split("/")[0]);
+  const starts = new Set(["src", "test", "scripts", ...rooms].map((folder) => `${folder}/`));
+  return [...markdown.matchAll(/`([\w.][\w./-]*)`/g)]
+    .map(([, span = ""]) => span)
+    .filter((span) => /\w(\.(tsx?|md|css|jsonl)|\/)$/.test(span) || starts.has(span.slice(0, span.indexOf("/") + 1)))
+    .map((path) => path.replace(/\/$/, ""));
+}
+
+/** Returns each docstring and each run of line comments as one line, with `code` in place of its code spans. */
+function commentsOf(text: string): readonly string[] {
+  return [...text.matchAll(/^ *\/\*\*[\s\S]*?\*\/|(?:^ *\/\/.*\n?)+/gm)].map(([comment]) =>
+    comment
+      .replace(/^ *(\/\*\*|\*(?!\/)|\/\/)|\*\/$/gm, "")
+      .replace(/\s+/g, " ")
+      .replace(/`[^`]*`/g, "code")
+      .trim(),
+  );
+}
+
+function unclearCommentsOf(text: string): readonly string[] {
+  return commentsOf(text).flatMap((comment) =>
+    unclearComments.filter(({ pattern }) => pattern.test(comment)).map(({ instead }) => `"${comment}" (${instead})`),
   );
 }
 

@@ -1,6 +1,6 @@
 /**
  * Reads and writes YAML as Kubernetes does: with the booleans and octals of YAML 1.1, but without its sexagesimals,
- * timestamps and sets. js-yaml allows such a schema. Only this file imports it.
+ * timestamps and sets. js-yaml allows such a schema.
  */
 import {
   boolYaml11Tag,

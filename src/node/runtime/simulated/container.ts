@@ -19,7 +19,7 @@ export class SimulatedContainer {
   status: ContainerStatus;
   readonly #clock: Clock;
   readonly #onChange: () => void;
-  /** `#watchers` is called after each log record and at the exit. */
+  /** The watchers are called after each log record and at the exit. */
   readonly #watchers = new Set<() => void>();
   #cancelExit: Cancel = () => undefined;
   /** The time at which the pending stop ends the process. A later stop may bring it forward. */
