@@ -309,9 +309,9 @@ const leftovers = new RegExp(
 
 /** Comments that are fragments or riddles, and the alternative. The patterns match the result of `commentsOf`. */
 const unclearComments: readonly { readonly pattern: RegExp; readonly instead: string }[] = [
-  { pattern: /^(Of|That)\b/, instead: "begin with the subject" },
+  { pattern: /^That\b/, instead: "begin with the subject" },
   {
-    pattern: /^(As|By|For|From|In|Like|Per|With|Without) [^,.:;]*([.:;]( |$)|$)/,
+    pattern: /^(As|By|For|From|In|Like|Of|Per|With|Without) [^,.:;]*([.:;]( |$)|$)/,
     instead: "begin with the subject, or put a comma before it",
   },
   { pattern: /(^|\. )(Absent|Default|Empty|False|True|Undefined|0): /, instead: "write a sentence, not a label" },
@@ -556,7 +556,9 @@ function pathsIn(markdown: string): readonly string[] {
   const starts = new Set(["src", "test", "scripts", ...rooms].map((folder) => `${folder}/`));
   return [...markdown.matchAll(/`([\w.][\w./-]*)`/g)]
     .map(([, span = ""]) => span)
-    .filter((span) => /\w(\.(tsx?|md|css|jsonl)|\/)$/.test(span) || starts.has(span.slice(0, span.indexOf("/") + 1)))
+    .filter(
+      (span) => /\w\.(tsx?|md|css|jsonl)$|^[\w/-]+\/$/.test(span) || starts.has(span.slice(0, span.indexOf("/") + 1)),
+    )
     .map((path) => path.replace(/\/$/, ""));
 }
 

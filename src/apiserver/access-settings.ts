@@ -52,7 +52,7 @@ export interface AccessWebhook {
 export interface ReviewServer {
   readonly url: string;
   readonly trust: {
-    /** PEM in base64. Absent: the authorities of the system. */
+    /** The certificates are PEM in base64. The default is the authorities of the system. */
     readonly caBundle?: string | undefined;
     readonly isInsecure?: boolean | undefined;
     /** The certificate and the key are PEM. */

@@ -14,7 +14,7 @@ export type Pause = (bytes: number) => Promise<void> | undefined;
 export class EventLoop {
   readonly #clock: Clock;
   #last: Promise<void> = Promise.resolve();
-  /** What has happened in this turn. Undefined: nothing. */
+  /** `#current` holds what has happened in this turn, if anything has. */
   #current: { readonly startMs: number; requests: number } | undefined;
   /** Requests that wait for a later turn, oldest first. */
   readonly #waiting: (() => void)[] = [];

@@ -132,7 +132,7 @@ export function capUpdaters(owners: Owners): Owners {
     return idOf(a) < idOf(b) ? -1 : 1;
   });
   const capped = new Map(owners);
-  /** By version: the oldest updater, and those that are merged with it. */
+  /** `oldest` maps a version to the oldest updater, and those that are merged with it. */
   const oldest = new Map<string, Owner[]>();
   let count = updaters.length;
   for (const updater of updaters) {

@@ -41,7 +41,10 @@ export interface StructField {
   readonly name: string;
   readonly element: PathElement;
   readonly shape: Shape;
-  /** What Go's encoder writes for the field when it is not set. Undefined: nothing, as for most fields. */
+  /**
+   * What Go's encoder writes for the field when it is not set. It is undefined for most fields, for which Go writes
+   * nothing.
+   */
   readonly zero: unknown;
 }
 

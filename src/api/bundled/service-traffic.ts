@@ -17,7 +17,7 @@ export interface ServiceTrafficSpec {
   /** The pods of a version that is on trial. */
   readonly newPods?: {
     readonly addresses: readonly string[];
-    /** Their share of the HTTP requests. Absent: the same as any other pods. */
+    /** Their share of the HTTP requests. By default they get the same share as any other pods. */
     readonly percent?: number;
   };
 }

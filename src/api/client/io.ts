@@ -6,7 +6,7 @@ import { KubeconfigError, parseKubeconfig, type KubeconfigConnection, type PemSo
 import type { Client, Transport } from "./types.ts";
 
 export interface HttpsTransportOptions {
-  /** PEM. Absent: the authorities that the system trusts. */
+  /** The certificates are PEM. The default is the authorities that the system trusts. */
   readonly ca?: string;
   /** PEM client certificate (chain) and key. */
   readonly cert?: string;

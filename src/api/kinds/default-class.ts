@@ -9,7 +9,10 @@ interface Class {
   };
 }
 
-/** Of several classes with one of the annotations the newest, as upstream. Of classes of the same age the first by name. */
+/**
+ * Returns the newest of the classes with one of the annotations, as upstream does. Among classes of the same age, the
+ * first by name wins.
+ */
 export function defaultClassOf<T extends Class>(
   classes: readonly T[],
   ...annotations: readonly string[]

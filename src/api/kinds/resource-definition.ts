@@ -24,8 +24,8 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   readonly verbs: readonly Verb[];
   /**
    * The first of upstream's roles `view`, `edit` and `admin` that may read objects of this kind (status and scale
-   * included), and the first that may write them. Each role has the rights of the one before it. Absent: only
-   * `cluster-admin`.
+   * included), and the first that may write them. Each role has the rights of the one before it. If the field is
+   * absent, only `cluster-admin` has access.
    */
   readonly roles?: { readonly read: "view" | "edit" | "admin"; readonly write?: "edit" | "admin" };
   readonly subresources: readonly Subresource[];
@@ -65,11 +65,11 @@ export interface ResourceDefinition<T extends KubeObject = KubeObject> {
   /** `validateUpdate` is called in addition to `validate` for updates: which changes are allowed. */
   readonly validateUpdate?: (next: T, old: T) => FieldError[];
   readonly validateStatusUpdate?: (next: T, old: T) => FieldError[];
-  /** The rule for names. Returns messages. Default: a DNS-1123 subdomain. */
+  /** The rule for names. Returns messages. The default is a DNS-1123 subdomain. */
   readonly validateName?: (name: string) => string[];
-  /** If false, an update must contain the resourceVersion that it replaces. Default: true. */
+  /** If false, an update must contain the resourceVersion that it replaces. The default is true. */
   readonly allowsUnconditionalUpdate?: boolean;
-  /** `allowsCreateOnUpdate` says whether a PUT creates the object if it does not exist. Default: false. */
+  /** `allowsCreateOnUpdate` says whether a PUT creates the object if it does not exist. The default is false. */
   readonly allowsCreateOnUpdate?: boolean;
   /** `hasGeneration` says whether metadata.generation is incremented when anything but metadata and status changes. */
   readonly hasGeneration: boolean;

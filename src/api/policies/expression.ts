@@ -18,7 +18,7 @@ export interface Expression {
   readonly problem: string | undefined;
 }
 
-/** `returns` are the allowed types of the result. Empty: any type. */
+/** `returns` are the allowed types of the result. An empty list allows any type. */
 export function compileExpression(
   source: string | undefined,
   environment: Environment,

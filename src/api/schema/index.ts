@@ -46,7 +46,7 @@ export interface ListType {
   readonly kind: "list";
   readonly name: string;
   readonly element: Type;
-  /** In protobuf the list is a message with the field `items`. */
+  /** In protobuf, the list is a message with the field `items`. */
   readonly wrapped: boolean;
 }
 
@@ -102,7 +102,7 @@ export interface StructSource {
   readonly isCustom?: boolean;
   /** The kind of a custom resource. */
   readonly kindName?: KindName;
-  /** The type of fields without a name in the schema. Absent: other fields are unknown fields. */
+  /** The type of fields without a name in the schema. If it is absent, other fields are unknown fields. */
   readonly rest?: Type;
 }
 

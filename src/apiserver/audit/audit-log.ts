@@ -29,7 +29,9 @@ export interface AuditLogOptions {
   readonly backends: readonly AuditBackend[];
 }
 
-/** Of logged refusals of one user at one address, so that a flood of them cannot rotate the log away. */
+/**
+ * The rate limits the logged refusals of one user at one address, so that a flood of them cannot rotate the log away.
+ */
 const refusalRate = { perSecond: 5, burst: 200 };
 const refusalKeysMax = 4_096;
 

@@ -21,7 +21,7 @@ export type ReadBody = () => unknown;
 
 export class AuditRecord {
   readonly treatment: Treatment;
-  /** That of the policy, or Metadata for requests whose bodies have secrets. */
+  /** The level is that of the policy, or Metadata for requests whose bodies have secrets. */
   readonly level: Level;
   readonly hasSecrets: boolean;
   readonly annotations: Record<string, string> = {};

@@ -156,7 +156,7 @@ export class ResourceCache {
     return this.page(namespace, 0).entries;
   }
 
-  /** The first `limit` entries, and the number of the others. 0: all entries. */
+  /** Returns the first `limit` entries, and the number of the others. A limit of 0 returns all entries. */
   page(namespace: string, limit: number): { readonly entries: readonly CacheEntry[]; readonly remaining: number } {
     const prefix = namespacePrefix(this.prefix, namespace);
     const end = prefixEnd(prefix);

@@ -35,7 +35,7 @@ export interface EncryptionStatus {
   readonly isSettled: boolean;
   /** Keys in the store whose values cannot be decrypted: the first hundred. */
   readonly unreadable: readonly string[];
-  /** Of the values that are being written again, on the leader. */
+  /** The leader reports here the progress of the values that are being written again. */
   readonly progress: RewriteProgress | undefined;
 }
 

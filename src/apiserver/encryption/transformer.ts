@@ -2,7 +2,7 @@
 import type { Cipher } from "./ciphers.ts";
 
 export interface Transformer {
-  /** Its values begin with these bytes. Empty: values that are not encrypted. */
+  /** Its values begin with these bytes. Values that are not encrypted have the empty prefix. */
   readonly prefix: Uint8Array;
   /** Names what encrypts new values, without revealing a secret. */
   readonly writeConfiguration: string;

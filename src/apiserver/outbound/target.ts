@@ -7,7 +7,7 @@ import type { Service } from "#api/types/core.v1.ts";
 export interface ClientConfig {
   readonly url?: string;
   readonly service?: ServiceReference;
-  /** The authorities of the server's certificate, PEM in base64. Default: those of the system. */
+  /** The authorities of the server's certificate, PEM in base64. The default is those of the system. */
   readonly caBundle?: string;
 }
 

@@ -56,8 +56,8 @@ export interface StoreWrite {
   /** The write fails if there is a newer leader. */
   readonly leaderKey: LeaderKey | undefined;
   /**
-   * The owner of the fields that the write sets. Undefined: the object comes with its managedFields, as server-side
-   * apply makes them.
+   * The owner of the fields that the write sets. It is undefined if the object comes with its managedFields, as
+   * server-side apply makes them.
    */
   readonly manager: string | undefined;
   readonly preconditions?: Preconditions;

@@ -24,7 +24,7 @@ export type Feature = FlagValues["disabled"] extends ReadonlySet<infer Name> ? N
 /** An external etcd cluster. */
 export interface DatastoreConfig {
   readonly endpoints: readonly string[];
-  /** PEM. Absent: the authorities that the machine trusts, and no client certificate. */
+  /** The texts are PEM. The default is the authorities that the machine trusts, and no client certificate. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
 }
 

@@ -28,7 +28,7 @@ export interface NodeFile {
   /** Addresses of pods on this node, a range of each IP family with a comma. Absent until known, and with the simulated runtime. */
   readonly nodePodCidr?: string;
   readonly cluster: NodeFileCluster;
-  /** Endpoints of an external etcd. Absent: the store is embedded. */
+  /** Endpoints of an external etcd. If they are absent, the store is embedded. */
   readonly datastore?: readonly string[];
 }
 

@@ -54,7 +54,7 @@ export interface KubeletSetup {
 
 /** These are the certificates of port 10250. */
 export interface NodeTls extends KubeletTls {
-  /** With this certificate the node asks other kubelets for images. */
+  /** With this certificate, the node asks other kubelets for images. */
   readonly client: KeyPair;
 }
 

@@ -9,7 +9,7 @@ import { UsageError } from "../errors.ts";
 export interface ReleaseOptions {
   /** The checksum is that of the program, or of SHA256SUMS. */
   readonly sha256?: string | undefined;
-  /** Of a folder, only the programs for these processors are taken. Undefined: all. */
+  /** Only the programs for these processors are taken from a folder. Undefined takes all. */
   readonly architectures: ReadonlySet<string> | undefined;
   /** An empty private folder. The programs are copied there, so that they cannot change after their check. */
   readonly folder: string;

@@ -71,7 +71,7 @@ async function ofMachine(options: CheckOptions) {
   return checkMachine(await resolveConfig({ runtime: file?.runtime, apiPort: file?.apiPort, ...settings }), join);
 }
 
-/** Of more nodes, only those with a finding are listed. */
+/** If there are more nodes than this, only those with a finding are listed. */
 const nodesShownMax = 3;
 
 export function formatFindings(findings: readonly ClusterFinding[]): string {

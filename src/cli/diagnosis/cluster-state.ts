@@ -8,7 +8,7 @@ type Key = keyof ClusterState;
 export interface StateRequest {
   /** If `namespace` is absent, all namespaces are included. */
   readonly namespace?: string | undefined;
-  /** By default all keys are read. */
+  /** By default, all keys are read. */
   readonly keys?: readonly Key[];
   readonly signal: AbortSignal;
 }

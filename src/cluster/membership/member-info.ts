@@ -15,8 +15,8 @@ export interface MemberInfo {
   readonly behind?: number;
   readonly isActive?: boolean;
   /**
-   * Log entries that the disk of this member has lost after confirming them, as far as the asked server has noticed since
-   * its start. Absent: none.
+   * Log entries that the disk of this member has lost after confirming them, as far as the asked server has noticed
+   * since its start. The field is absent if there are none.
    */
   readonly lostEntries?: number;
 }

@@ -4,7 +4,7 @@ import { type NodeReport, type Instruction, type Side, type Upgrade, wantedSide 
 export interface UpgradeNode {
   readonly name: string;
   readonly role: "leader" | "server" | "worker";
-  /** Completes a sentence that begins with the name: "is not ready". Absent: the node is healthy. */
+  /** Completes a sentence that begins with the name: "is not ready". The field is absent if the node is healthy. */
   readonly trouble?: string | undefined;
   readonly report?: NodeReport | undefined;
 }

@@ -87,7 +87,7 @@ export const isUnderWay = (upgrade: Upgrade | undefined): upgrade is Upgrade =>
 export const wantedSide = ({ phase }: Upgrade): Side => (phase === "rollingBack" ? "old" : "new");
 
 export interface StoredUpgrade {
-  /** The last one, which may have ended. Undefined: there never was one. */
+  /** The last upgrade, which may have ended. It is undefined if there never was one. */
   readonly upgrade: Upgrade | undefined;
   /** `modRevision` is 0 without an upgrade. */
   readonly modRevision: number;

@@ -94,7 +94,7 @@ class Growth {
     });
   }
 
-  /** Without machines that are being deleted. */
+  /** Machines that are being deleted do not count. */
   sizeOf(pool: NodePool): number {
     return machinesOf(pool).filter(({ state }) => state !== "Deleting").length + (this.#added.get(pool) ?? 0);
   }

@@ -134,7 +134,7 @@ export interface ControllerOptions {
   readonly certificateSigner?: CertificateSigner;
   /** Nodes' pod ranges are taken from it: `10.42.0.0/16`, or one range of each IP family with a comma. */
   readonly clusterCidr: string;
-  /** The cluster IP of DNS. Absent: the cluster has no DNS of its own. */
+  /** The cluster IP of DNS. It is absent if the cluster has no DNS of its own. */
   readonly dnsAddress?: string;
   /** If `loadBalancer` is absent, Services of type LoadBalancer are left to other programs. */
   readonly loadBalancer?: LoadBalancerOptions;
@@ -153,7 +153,7 @@ export interface ControllerOptions {
   readonly nodeMonitorGraceMs?: number;
   /** If `probeNodes` is absent, the silence of a node alone decides whether its pods are evicted. */
   readonly probeNodes?: ProbeNodes;
-  /** Finished pods kept before the oldest are deleted; upstream's default 12500. 0: keep all. */
+  /** This many finished pods are kept before the oldest are deleted. Upstream's default is 12500, and 0 keeps all. */
   readonly terminatedPodThreshold?: number;
   /** How long a pod may name a node that does not exist before the pod is deleted. */
   readonly orphanedPodQuarantineMs?: number;

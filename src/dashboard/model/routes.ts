@@ -23,7 +23,7 @@ export type Place = { readonly page: PageName } | { readonly page: "list"; reado
 export interface Scope {
   /** An empty string selects all namespaces. */
   readonly namespace: string;
-  /** RFC 3339. Empty: the present. */
+  /** The time is in RFC 3339. An empty string stands for the present. */
   readonly at: string;
 }
 

@@ -11,7 +11,7 @@ export interface AgentOptions<Place extends Machine> {
   /** The command that starts this program. */
   readonly command: readonly string[];
   readonly directory: string;
-  /** Further flags. Default: the store and the control plane are tested, without containers and their network. */
+  /** Further flags. By default, the store and the control plane are tested, without containers and their network. */
   readonly flags?: readonly string[];
   /** The default is `agent.log` beside the data directory. */
   readonly logFile?: string;

@@ -21,10 +21,10 @@ export interface HollowOptions {
   /** For Leases only, which must not wait behind thousands of pods. May be `client`. */
   readonly heartbeats: Client;
   readonly nodes: readonly HollowNode[];
-  /** Time between two Leases of a node. Default: as often as a cluster of that size can bear. */
+  /** Time between two Leases of a node. By default, Leases are renewed as often as a cluster of that size can bear. */
   readonly heartbeatMs?: number;
   /**
-   * `lifeOf` is called before each step of a pod. Default: pods start at once and run until they are deleted. See
+   * `lifeOf` is called before each step of a pod. By default, pods start at once and run until they are deleted. See
    * `troubledLives`.
    */
   readonly lifeOf?: (pod: Pod) => PodLife;

@@ -305,7 +305,10 @@ export class RouteSocket implements Disposable {
     );
   }
 
-  /** The next machine on the way to an address. Undefined: the address is on the same segment. Throws ENETUNREACH. */
+  /**
+   * The next machine on the way to an address. Returns undefined if the address is on the same segment. Throws
+   * ENETUNREACH.
+   */
   gatewayTo(address: string): string | undefined {
     const answer = this.#netlink.get(`look up the route to ${address}`, RTM.getRoute, (writer) => {
       const family = familyOf(address);
@@ -381,7 +384,8 @@ function addressBody(writer: MessageWriter, request: AddressRequest): void {
   const { scope = "universe", interfaceIndex } = request;
   writer.u8(familyNumbers[family], prefixLength, family === "IPv6" ? IFA_F_NODAD : 0, scopes[scope]);
   writer.u32(interfaceIndex).attribute(IFA.local, address).attribute(IFA.address, address);
-  // In IPv6 the scope follows from the address. One whose preferred lifetime is over is avoided as a source (RFC 6724).
+  // In IPv6, the scope follows from the address. An address whose preferred lifetime is over is avoided as a source
+  // (RFC 6724).
   if (family === "IPv6" && scope === "host") {
     writer.attribute(IFA.lifetimes, new Uint8Array(Uint32Array.of(0, forever, 0, 0).buffer));
   }

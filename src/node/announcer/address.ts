@@ -53,7 +53,7 @@ const unansweredMax = 4;
  * has never answered is in another network segment, and says nothing.
  */
 export class MachineWatch {
-  /** Where to send the next question. Absent: to everyone. */
+  /** The next question goes to this address, or to all machines if it is absent. */
   hardwareAddress: Uint8Array | undefined;
   #unanswered = 0;
 

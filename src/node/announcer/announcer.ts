@@ -14,7 +14,7 @@ export interface NeighbourDevice {
   readonly hardwareAddress: Uint8Array;
   /** Makes questions for the address arrive. Returns the function that ends this. */
   listenFor(address: string): () => void;
-  /** `to`: a hardware address. Absent: everyone. */
+  /** `to` is a hardware address. If it is absent, the packet goes to all machines. */
   send(packet: NeighbourPacket, to?: Uint8Array): void;
   /** All packets that have arrived since the last call. */
   receive(): readonly NeighbourPacket[];

@@ -55,7 +55,8 @@ export class AnswerCache {
 }
 
 /**
- * The shortest lifetime of all records; for a negative answer that of its SOA (RFC 2308 §5). Undefined: not cacheable.
+ * The shortest lifetime of all records; for a negative answer that of its SOA (RFC 2308 §5). Returns undefined if the
+ * answer cannot be cached.
  */
 function lifetimeOf(
   message: Uint8Array,

@@ -30,7 +30,7 @@ export interface Loaded<Result> {
   readonly warnings: readonly string[];
 }
 
-/** Without the API the node goes on with the images that it has. */
+/** Without the API, the node goes on with the images that it has. */
 const apiWaitMs = 10_000;
 const conflictsMax = 5;
 

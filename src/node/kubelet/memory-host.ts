@@ -17,7 +17,7 @@ export interface MemoryHost extends KubeletHost {
   putSocket(path: string, id: string | undefined): void;
   /** Zero by default. */
   setDiskUsage(path: string, usage: DiskSpace): void;
-  /** Answers probes and hooks over HTTP. Default: connection refused. */
+  /** Answers probes and hooks over HTTP. By default, the connection is refused. */
   onHttp: (request: HttpProbeRequest) => HttpProbeResponse | Promise<HttpProbeResponse>;
   onTcp: (target: { readonly host: string; readonly port: number }) => void;
   readonly requests: readonly HttpProbeRequest[];

@@ -31,10 +31,10 @@ export interface AttachRequest {
 /** One range of pod addresses of another node, and the way to it. */
 export interface PeerNode {
   readonly podCidr: string;
-  /** The first of the node's ranges. Default: `podCidr`. */
+  /** The first of the node's ranges. The default is `podCidr`. */
   readonly firstPodCidr?: string;
   /** The address of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
   readonly address: string;
-  /** The address by which the other machine knows this one. Default: the kernel's choice. */
+  /** The address by which the other machine knows this one. The default is the kernel's choice. */
   readonly source?: string;
 }

@@ -7,7 +7,10 @@ import type { PolicyTable } from "./policy-table.ts";
 
 export interface NftPolicyTableOptions {
   readonly family: IpFamily;
-  /** Pods always reach the cluster's name server here. Absent: another machine answers. An address of the other family is ignored. */
+  /**
+   * Pods always reach the cluster's name server here. The address is absent if another machine answers. An address of
+   * the other family is ignored.
+   */
   readonly dnsAddress: string | undefined;
 }
 

@@ -16,7 +16,7 @@ export interface HealthCheck {
 
 /** Answers load balancers. */
 export interface HealthCheckServer {
-  /** `service`: its key. Undefined: the Service has no such port. */
+  /** `service` is the key of a Service. `check` is undefined if the Service has no such port. */
   set(service: string, check: HealthCheck | undefined): void;
   /** While the rules of Services cannot be applied, this node is of no use for load balancers. */
   setProxyHealthy(isHealthy: boolean): void;

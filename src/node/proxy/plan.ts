@@ -1,5 +1,5 @@
 /**
- * From a Service and its EndpointSlices to the destinations of its packets. Pure.
+ * Turns a Service and its EndpointSlices into the destinations of its packets. The code is pure.
  *
  * Each IP family is planned by itself. A Service yields frontends: one for each address and port that clients may use. Each has a target: endpoints to
  * choose from, or a refusal. Which endpoints qualify (the rule is the same for all addresses of a Service, KEP-1669,
@@ -30,11 +30,14 @@ export interface Frontend {
   readonly servicePort: string;
   /** Target of all traffic, or, where `internalTarget` is set, of traffic from outside the cluster. */
   readonly target: Target;
-  /** Target of traffic from pods and from this node. Absent: `target`. */
+  /** Target of traffic from pods and from this node. The default is `target`. */
   readonly internalTarget?: Target;
-  /** A client keeps its endpoint for this long after its last new connection. 0: no affinity. */
+  /** A client keeps its endpoint for this long after its last new connection. 0 means no affinity. */
   readonly affinitySeconds: number;
-  /** Only clients with these addresses are served. Programs on this node always are. Absent: all clients. */
+  /**
+   * Only clients with these addresses are served. Programs on this node always are. If the list is absent, all clients
+   * are served.
+   */
   readonly sourceRanges?: readonly string[];
   /** A program of this machine that listens on the port keeps it. */
   readonly yieldsToPrograms?: boolean;
@@ -64,7 +67,7 @@ export interface PlanOptions {
   readonly isReserved?: (address: string, port: number) => boolean;
   /**
    * All addresses of this node. A provider may translate the external one to the internal one before a packet arrives.
-   * Default: none.
+   * The default is none.
    */
   readonly ownAddresses?: readonly string[];
   /** An autoscaler starts a pod for the first client. Without endpoints, packets are dropped, so clients repeat them. */
@@ -250,7 +253,7 @@ interface Source {
 const portId = ({ name = "", protocol = "TCP" }: { readonly name?: string; readonly protocol?: string }): string =>
   `${protocol} ${name}`;
 
-/** Of the slices that sort first, until they have enough endpoints. */
+/** Takes the slices that sort first, until they have enough endpoints. */
 function sourcesByPort(slices: readonly EndpointSlice[], family: IpFamily): ReadonlyMap<string, readonly Source[]> {
   const sources = new Map<string, Source[]>();
   let count = 0;

@@ -29,8 +29,9 @@ export interface ProxyOptions {
   /** Cluster IPs that this node answers itself, e.g. the DNS server's. They get no rules. */
   readonly servedAddresses?: readonly string[];
   /**
-   * TCP ports by which nodes reach each other: API server, kubelet, members of the store. A Service with a node's address as
-   * an external IP gets no rules for them, because those would cut the nodes off from each other. Default: none.
+   * TCP ports by which nodes reach each other: API server, kubelet, members of the store. A Service with a node's
+   * address as an external IP gets no rules for them, because those would cut the nodes off from each other. The
+   * default is none.
    */
   readonly reserved?: { readonly nodes: Informer<Node>; readonly ports: readonly number[] };
   /** If `healthChecks` is absent, load balancers do not learn which nodes have endpoints. */

@@ -163,7 +163,10 @@ export interface SandboxConfig {
   readonly podUid: string;
   /** Counts sandboxes of the same pod. */
   readonly attempt: number;
-  /** Handler of the pod's RuntimeClass. Absent: the default. Runtimes reject one that they lack. */
+  /**
+   * Handler of the pod's RuntimeClass. If it is absent, the default handler applies. Runtimes reject one that they
+   * lack.
+   */
   readonly runtimeHandler?: string | undefined;
   readonly hostname: string;
   readonly dns: DnsConfig;
@@ -188,7 +191,7 @@ export interface SandboxConfig {
   readonly hasPrivilegedContainer?: boolean;
   /** Path below the cgroup root, e.g. `kubepods/burstable/pod<uid>`. */
   readonly cgroupParent: string;
-  /** Limits of all containers together, set on `cgroupParent`. Absent: none. */
+  /** Limits of all containers together, set on `cgroupParent`. */
   readonly resources?: CgroupResources;
   /** Most processes and threads of all containers together. 0 = no limit. */
   readonly pidsLimit: number;
@@ -235,11 +238,11 @@ export interface ContainerConfig {
   readonly imageMounts?: readonly ImageMount[];
   /** Id of a running container of the sandbox whose process namespace this container joins (CRI's `TARGET`). */
   readonly targetContainerId?: string;
-  /** E.g. `SIGQUIT`. Absent: the image's. */
+  /** An example is `SIGQUIT`. The default is the image's signal. */
   readonly stopSignal?: string;
-  /** Devices of the host that the container may use. Absent: none. */
+  /** Devices of the host that the container may use. */
   readonly devices?: readonly DeviceMapping[];
-  /** Run one after another when all mounts are complete, before the container's own process. Absent: none. */
+  /** Hooks run one after another when all mounts are complete, before the container's own process. */
   readonly hooks?: readonly ContainerHook[];
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
@@ -280,7 +283,7 @@ export interface DeviceMapping {
   readonly containerPath: string;
   /** Holds also for root of a container without privileges. */
   readonly readOnly?: boolean;
-  /** Permission bits. Absent: every user of the container may use the device. */
+  /** The permission bits. If they are absent, every user of the container may use the device. */
   readonly mode?: number;
   /** The default is the container's user. */
   readonly uid?: number;
@@ -365,7 +368,7 @@ export interface ContainerStatus {
   readonly image: string;
   /** `repository@sha256:…` of an image from a registry, otherwise the image's id. */
   readonly imageId: string;
-  /** Identity of the first process. Absent: the runtime does not know it. */
+  /** Identity of the first process. It is absent if the runtime does not know it. */
   readonly user?: { readonly uid: number; readonly gid: number; readonly groups: readonly number[] };
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;

@@ -22,7 +22,7 @@ export interface ServerState {
 export interface MembershipInput {
   /** One for each record of a server. */
   readonly servers: readonly ServerState[];
-  /** Of the present configuration, which must not be a joint one. */
+  /** The voters of the present configuration, which must not be a joint one. */
   readonly voters: readonly number[];
   readonly learners: readonly number[];
   readonly addresses: Readonly<Record<number, string>>;

@@ -26,7 +26,7 @@ export interface TokenRecord {
   /** With 0, the token does not expire. */
   readonly expiresMs: number;
   readonly description?: string;
-  /** How many machines may join with it. Absent: any number. */
+  /** How many machines may join with it. By default, any number may. */
   readonly usesMax?: number;
   /** How many have joined. */
   readonly uses?: number;

@@ -31,7 +31,7 @@ export interface MemberOptions {
   /** A snapshot is made after this many bytes of log, or more if the last snapshot was larger. */
   readonly snapshotLogBytes?: number;
   readonly segmentSizeBytes?: number;
-  /** Disk space for the time when the disk is full. Default: none. */
+  /** Disk space for the time when the disk is full. The default is none. */
   readonly reserveBytes?: number;
   /** Interval, in entries, at which members compare their states. */
   readonly stateCheckEntries?: number;
@@ -42,7 +42,7 @@ export interface MemberOptions {
    * `reserveBytes` and `onCrashPoint`.
    */
   readonly consensus?: ConsensusHost;
-  /** Identity of the member when the directory is empty. Absent: the member founds a cluster of its own. */
+  /** Identity of the member when the directory is empty. If it is absent, the member founds a cluster of its own. */
   readonly origin?: MemberOrigin;
   /**
    * This member leads in `term`; undefined when it no longer leads. Called on every change, also before the member is
@@ -61,8 +61,8 @@ export interface MemberOrigin {
   /** The member founds the cluster alone, with ids that were chosen before. */
   readonly isFounder?: true;
   /**
-   * The members that found the cluster together; each is given the same value. Absent: the member waits until the
-   * cluster adds it.
+   * The members that found the cluster together; each is given the same value. If they are absent, the member waits
+   * until the cluster adds it.
    */
   readonly founders?: Configuration;
 }

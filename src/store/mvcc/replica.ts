@@ -41,8 +41,8 @@ export interface ReplicaOptions {
    */
   readonly propose: (command: Command) => Promise<ApplyResult>;
   /**
-   * Like `propose`, for the revocation of an overdue lease, which is valid only while this replica is the primary.
-   * Default: `propose`.
+   * Like `propose`, for the revocation of an overdue lease, which is valid only while this replica is the primary. The
+   * default is `propose`.
    */
   readonly proposeExpiry?: (command: Command) => Promise<ApplyResult>;
   /** Asks the primary to keep a lease alive. Used only while this replica is not the primary. */

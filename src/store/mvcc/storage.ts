@@ -132,7 +132,7 @@ export interface WatchRequest {
 
 export interface StorageEvent {
   readonly type: "put" | "delete";
-  /** For a delete only key and modRevision are set; the value is empty and the version 0. */
+  /** For a delete, only key and modRevision are set; the value is empty and the version 0. */
   readonly kv: KeyValue;
   readonly prevKv?: KeyValue;
 }

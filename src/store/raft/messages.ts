@@ -7,7 +7,10 @@ export const none: MemberId = 0;
 export interface Entry {
   readonly term: number;
   readonly index: number;
-  /** Opaque. Empty: the entry with which a leader opens its term, or one that changes the membership. */
+  /**
+   * The data is opaque. It is empty in the entry with which a leader opens its term, and in one that changes the
+   * membership.
+   */
   readonly data: Uint8Array;
   /** In force from the moment the entry is in the log, committed or not, until it is truncated (§4.1). */
   readonly configuration?: Configuration;

@@ -35,7 +35,10 @@ export interface RaftOptions {
   readonly uncommittedSizeMaxBytes: number;
 }
 
-/** The answer to `readIndex`: state applied up to `index` may be read. Undefined: leadership was lost, ask again. */
+/**
+ * The answer to `readIndex`: state applied up to `index` may be read. `index` is undefined if leadership was lost; the
+ * caller then asks again.
+ */
 export interface ReadState {
   readonly context: number;
   readonly index: number | undefined;

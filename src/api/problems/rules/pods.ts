@@ -6,7 +6,7 @@ import { commandFor, type Finding, lastSeen, objectOf, type ProblemObject, type 
 import type { ClusterState } from "../state.ts";
 import { deletionMsMax } from "./storage.ts";
 
-/** `next`: the words of the command after `agent`. Default: `describe` of the pod. */
+/** `next` has the words of the command after `agent`. The default is `describe` of the pod. */
 type Cause = Pick<Finding, "code" | "since" | "parameters" | "detail" | "part"> & { readonly next?: string };
 
 const namesMax = 5;

@@ -34,7 +34,7 @@ export interface GatewayObjects {
 export interface GatewayFacts extends GatewayObjects {
   /** Returns what already uses a port of the nodes: `HTTP` and `HTTPS` can be shared. */
   readonly userOfPort: (port: number) => string | undefined;
-  /** Says why the Secret has no certificate. Undefined: it has one. */
+  /** Says why the Secret has no certificate. Returns undefined if it has one. */
   readonly problemOfSecret: (key: string) => string | undefined;
   /** Returns the owner of a host among Ingresses. */
   readonly ownerOfHost: (host: string) => HostOwner | undefined;

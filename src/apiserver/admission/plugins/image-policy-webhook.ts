@@ -12,7 +12,7 @@ import { bringsImages, imagesOf } from "../pod-images.ts";
 
 interface ImagePolicy {
   readonly kubeConfigFile: string;
-  /** How long an answer is valid, in seconds. 0: the default, -1: not at all. */
+  /** An answer is valid for this many seconds. 0 selects the default, and with -1 no answer is kept. */
   readonly allowTTL: number;
   readonly denyTTL: number;
   /** The pause after the first failed call, in milliseconds. */

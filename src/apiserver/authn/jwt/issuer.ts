@@ -25,7 +25,7 @@ export interface JwtIssuer {
   readonly issuer: {
     readonly url: string;
     readonly discoveryURL?: string;
-    /** PEM. Absent: the authorities of the system. */
+    /** The certificates are PEM. The default is the authorities of the system. */
     readonly certificateAuthority?: string;
     readonly audiences: readonly string[];
     readonly audienceMatchPolicy?: string;

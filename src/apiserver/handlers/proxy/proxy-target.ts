@@ -7,7 +7,7 @@ import { serviceAddresses, type Backends } from "../../outbound/target.ts";
 export interface ProxyName {
   readonly isTls: boolean;
   readonly name: string;
-  /** Number or name. Empty: the default port. */
+  /** The port is a number or a name. An empty string selects the default port. */
   readonly port: string;
 }
 

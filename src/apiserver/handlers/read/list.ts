@@ -91,7 +91,7 @@ interface ListAt {
   /** 0 stands for the current revision. */
   readonly revision: number;
   readonly limit: number;
-  /** Relative to the prefix of the resource. Empty: from the beginning. */
+  /** The key is relative to the prefix of the resource. With an empty key, the list starts at the beginning. */
   readonly from: string;
 }
 
@@ -154,7 +154,7 @@ function addContinue(
   const { selection, last, revision, remaining } = of;
   const path = last.key.slice(resourcePrefix(selection.definition).length);
   metadata.continue = encodeContinue({ revision, start: `${path}\0` });
-  // With a selector the number of remaining items is unknown.
+  // With a selector, the number of remaining items is unknown.
   if (!selection.isFiltered) metadata.remainingItemCount = remaining;
 }
 

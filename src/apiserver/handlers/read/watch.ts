@@ -99,8 +99,8 @@ interface Beginning {
 }
 
 /**
- * Must run in the same turn of the event loop as the creation of the stream. Undefined: the resourceVersion is older
- * than the window.
+ * Must run in the same turn of the event loop as the creation of the stream. Returns undefined if the resourceVersion
+ * is older than the window.
  */
 function begin(request: WatchRequest, parameters: WatchParameters, source: Beginning["source"]): Beginning | undefined {
   const { cache, selection } = request;

@@ -89,7 +89,7 @@ function withTimeLimit(
 const typeOfResult = { apiVersion: `${batchResource.group}/${batchResource.version}`, kind: "BatchResult" };
 const comma = encodeText(",");
 
-/** In smaller batches no item can be large. */
+/** In smaller batches, no item can be large. */
 const batchBytesMeasured = 64 * 1024;
 
 /** Clients of this process send objects, not text, so their size is not known yet. */

@@ -31,9 +31,9 @@ export interface Claims {
 export interface Claim {
   readonly key: string;
   readonly value: Uint8Array;
-  /** The revision of the present value, which the claim replaces. Absent: the claim must be free. */
+  /** The revision of the present value, which the claim replaces. If it is absent, the claim must be free. */
   readonly replaces?: number;
-  /** The error if the claim is taken. Absent: another value may be chosen. */
+  /** The error if the claim is taken. If it is absent, another value may be chosen. */
   readonly taken?: () => ApiError;
 }
 

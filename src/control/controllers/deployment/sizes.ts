@@ -14,8 +14,8 @@ export type Sizes = ReadonlyMap<ReplicaSet, number>;
 export const replicasOf = (of: Deployment | ReplicaSet): number => of.spec?.replicas ?? 1;
 export const availableOf = (of: ReplicaSet): number => of.status?.availableReplicas ?? 0;
 /**
- * Without the pods that the ReplicaSet controller still has to delete. Right after a scale-down the status still counts
- * them, and to rely on them would break `maxUnavailable`.
+ * The pods that the ReplicaSet controller still has to delete do not count. Right after a scale-down the status still
+ * counts them, and to rely on them would break `maxUnavailable`.
  */
 export const surelyAvailableOf = (of: ReplicaSet): number => Math.min(availableOf(of), replicasOf(of));
 export const totalReplicas = (of: readonly ReplicaSet[]): number => sum(of.map(replicasOf));

@@ -16,7 +16,9 @@ export interface Trial {
   /** The good version to which a rollback leads. */
   readonly fallback: ReplicaSet;
   readonly step: number | "failed";
-  /** The new version's share of the requests. Undefined: the steps of the canary are over, or there are none. */
+  /**
+   * The new version's share of the requests. It is undefined if the steps of the canary are over, or there are none.
+   */
   readonly percent: number | undefined;
 }
 

@@ -38,7 +38,7 @@ export type Finding = readonly [string, boolean, string, string];
 
 const defaultTolerance = "0.1";
 
-/** The plan for a target that is switched off or outside of the range. Undefined: the metrics decide. */
+/** The plan for a target that is switched off or outside of the range. Returns undefined if the metrics decide. */
 export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, replicas: number) {
   const { minReplicas = 1, maxReplicas } = spec!;
   const plan = (to: number, reason: string): AutoscalerPlan => ({ replicas: to, reason, conditions: [] });

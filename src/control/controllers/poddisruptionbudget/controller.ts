@@ -74,5 +74,5 @@ export const disruptionController = defineController({
   },
 });
 
-/** Without a selector the budget selects no pod; an empty selector selects all (policy/v1). */
+/** Without a selector, the budget selects no pod. An empty selector selects all (policy/v1). */
 const selectorOf = ({ spec }: PodDisruptionBudget) => spec?.selector && selectorFromLabelSelector(spec.selector);

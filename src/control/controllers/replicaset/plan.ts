@@ -16,7 +16,7 @@ export const burstReplicas = 500;
 export interface ReplicaSetFacts {
   readonly replicaSet: ReplicaSet;
   readonly counts: PodCounts;
-  /** Pods that are replaced before their eviction (`cordoned-pods.ts`). Default: none. */
+  /** Pods that are replaced before their eviction (`cordoned-pods.ts`). The default is none. */
   readonly leaving?: number;
   /** `owned` is empty unless there are too many pods. */
   readonly owned: readonly Pod[];

@@ -67,7 +67,7 @@ export function planClaim(
   const { allocation, reservedFor = [], devices } = claim.status ?? {};
   const users = reservedFor.filter((each) => !isDone(each));
   const isLeft = users.length === 0 && (reservedFor.length > 0 || claim.metadata.deletionTimestamp !== undefined);
-  // Without users the claim loses its devices: the next pod may need them on another node.
+  // Without users, the claim loses its devices: the next pod may need them on another node.
   const status = isLeft ? {} : { allocation, reservedFor: users, devices };
   const owner = controllerOf(claim);
   return {

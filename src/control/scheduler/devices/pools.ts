@@ -124,7 +124,7 @@ const none: ReadonlySet<string> = new Set();
 const changesMax = 10_000;
 
 export interface DeviceChanges {
-  /** Nodes whose devices or free devices may have changed. Undefined: all nodes. */
+  /** Nodes whose devices or free devices may have changed. Undefined stands for all nodes. */
   readonly names: readonly string[] | undefined;
   readonly mark: number;
 }

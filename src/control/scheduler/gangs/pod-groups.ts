@@ -37,8 +37,8 @@ export function membershipOf(pod: Pod): readonly string[] {
 }
 
 /**
- * Text: why the pod waits. Undefined: it is scheduled alone, because it has no gang, or its gang has enough placed
- * pods.
+ * A string says why the pod waits. Undefined means that the pod is scheduled alone, because it has no gang, or its gang
+ * has enough placed pods.
  */
 export function gangOf(pod: Pod, lister: PodGroupLister): Gang | string | undefined {
   const key = groupKey(pod);

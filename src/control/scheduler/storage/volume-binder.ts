@@ -47,7 +47,10 @@ export class VolumeBinder {
     this.lister = storageLister(informers, { taken: this.#taken, selectedNodes: this.#selectedNodes, onChange });
   }
 
-  /** Takes the volumes that the pod needs on this node, right after the decision. Undefined: its claims have volumes. */
+  /**
+   * Takes the volumes that the pod needs on this node, right after the decision. Returns undefined if its claims have
+   * volumes.
+   */
   reserve({ claims: keys }: PodInfo, node: NodeInfo): VolumePlan | undefined {
     const wanted = keys.flatMap((key) => this.lister.claim(key) ?? []);
     const plan = volumePlanner(wanted, this.lister)?.(node.node!);

@@ -31,7 +31,7 @@ export interface TableProps<T> {
   readonly hrefOf?: (row: T) => string | undefined;
   /** Buttons for the row that has the pointer or the focus. */
   readonly actionsOf?: ((row: T) => ComponentChildren) | undefined;
-  /** The index of the column. Default: the first. */
+  /** The index of the column. The default is the first. */
   readonly sortBy?: number;
   readonly state?: Omit<ListState<unknown>, "items">;
   readonly empty?: ComponentChildren;

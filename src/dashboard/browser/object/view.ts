@@ -23,6 +23,6 @@ export interface View<T extends KubeObject> {
   readonly Status?: ComponentType<ViewProps<T>>;
   readonly actionsOf?: (props: ViewProps<T>) => readonly Action[];
   readonly Summary?: ComponentType<ViewProps<T>>;
-  /** The pods of the tabs for logs and terminal. Undefined: the object has none. */
+  /** The pods of the tabs for logs and terminal. Returns undefined if the object has none. */
   readonly podsOf?: (object: T) => Selection | undefined;
 }

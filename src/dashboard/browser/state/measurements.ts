@@ -23,7 +23,7 @@ export function useMeasurements(plural: "nodes" | "pods", selection?: Selection)
 
 export interface Subject {
   readonly nodes: readonly string[];
-  /** `namespace/name` of pods on these nodes. Absent: the nodes themselves. */
+  /** `namespace/name` of pods on these nodes. If the list is absent, the nodes themselves are meant. */
   readonly pods?: readonly string[];
 }
 

@@ -19,7 +19,7 @@ export interface EnvironmentInput {
   /** All Services that this node knows of. */
   readonly services: Iterable<Service>;
   readonly facts: DownwardFacts;
-  /** Texts of env files, by `envFileKey`. Absent: none. */
+  /** Texts of env files, by `envFileKey`. */
   readonly files?: ReadonlyMap<string, string>;
 }
 

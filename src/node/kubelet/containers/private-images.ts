@@ -75,7 +75,7 @@ export class PrivateImages {
     const saved = parseRecords(new TextDecoder().decode(bytes));
     const interrupted = await Promise.all((saved?.pulling ?? []).map((reference) => images.status(reference)));
     const secrets = present.flatMap(({ id, repoDigests }): [string, readonly string[]][] => {
-      // Of a damaged file nothing is known, so each image from a registry is verified again.
+      // A damaged file tells nothing, so each image from a registry is verified again.
       const isUnknown = saved ? interrupted.some((each) => each?.id === id) : repoDigests.length > 0;
       const known = saved?.secrets[id] ?? (isUnknown ? [] : undefined);
       return known ? [[id, known]] : [];

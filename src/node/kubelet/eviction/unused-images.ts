@@ -3,7 +3,7 @@ import type { ImageStatus, Supply } from "#node/runtime/index.ts";
 import { defaultDiskMax } from "./thresholds.ts";
 
 export interface ImagePolicy {
-  /** Images are removed when more than this percentage of the disk is used. Undefined: 85, see `isOver`. */
+  /** Images are removed when more than this percentage of the disk is used. The default is 85; see `isOver`. */
   readonly highThresholdPercent: number | undefined;
   /** … until less than this is used. */
   readonly lowThresholdPercent: number;

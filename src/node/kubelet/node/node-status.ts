@@ -18,7 +18,7 @@ export interface NodeFacts {
   readonly kubeletPort: number;
   readonly images: readonly ImageStatus[];
   readonly pressure: ReadonlySet<PressureCondition>;
-  /** Unique names of the attached volumes that are mounted, or about to be. Absent: none. */
+  /** Unique names of the attached volumes that are mounted, or about to be. */
   readonly volumesInUse?: readonly string[];
   /** The reason why the node cannot run pods; undefined if it can. */
   readonly notReady: string | undefined;

@@ -95,7 +95,7 @@ function statesOf(
   return { state: stateOf(input, latest), lastState: lastState ?? {} };
 }
 
-/** Says why the next instance does not run yet. Undefined: there is no reason, or no next instance. */
+/** Says why the next instance does not run yet. Returns undefined if there is no reason, or no next instance. */
 function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
   if (view.termination || plan.finished || !isRestarted(view, target, exited)) return undefined;
   const { name } = target.container;

@@ -38,7 +38,8 @@ export class ContainerStops {
   }
 
   /**
-   * Resolves when the container is stopped. Undefined: a stop was under way already, and has the earlier deadline now.
+   * Resolves when the container is stopped. Returns undefined if a stop was under way already, which has the earlier
+   * deadline now.
    */
   stop(pod: Pod, request: StopRequest): Promise<void> | undefined {
     const { containerId, deadlineMs } = request;

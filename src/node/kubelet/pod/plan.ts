@@ -53,7 +53,7 @@ export interface PodView {
   readonly volumes: VolumesState;
   /** When a sandbox that could not be created is tried again. */
   readonly sandboxRetryAtMs: number;
-  /** The longest delay before the restart of a container. Default: 5 minutes. */
+  /** The longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
   /** The key is the container name. */
   readonly lastStarts: ReadonlyMap<string, LastStart>;

@@ -60,7 +60,7 @@ export interface PodWorkerOptions {
   readonly startContainer: ContainerStarter;
   readonly admitToNetwork: AdmitToNetwork;
   readonly names: ClusterNames;
-  /** The longest delay before the restart of a container. Default: 5 minutes. */
+  /** The longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
   readonly machineDns: DnsConfig;
   /** Undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
@@ -90,7 +90,7 @@ export type AdmitToNetwork = (pod: Pod, addresses: readonly string[]) => Promise
 export interface PodFailure {
   readonly reason: string;
   readonly message: string;
-  /** Default: that of the pod. */
+  /** The default is the grace period of the pod. */
   readonly graceSeconds?: number;
   /** The node is the reason, and not the pod. */
   readonly isDisruption?: boolean;
@@ -110,7 +110,7 @@ type WorkerState =
 type PassState = "idle" | "running" | "again";
 
 const retryMs = 5_000;
-/** For a pod without an API object: deleted by force, or while the kubelet was down. */
+/** This grace period applies to a pod without an API object. It was deleted by force, or while the kubelet was down. */
 const graceSecondsWithoutObject = 1;
 
 export class PodWorker {
@@ -123,17 +123,17 @@ export class PodWorker {
   readonly #resize: PodResize;
   readonly #replacements = new Replacements();
   readonly #starts = new StartHistory();
-  /** Of the newest sandbox. */
+  /** The network of the newest sandbox. */
   #network: { readonly sandboxId: string; readonly admitted: Promise<string | undefined> } | undefined;
   /** Keys of the actions that are under way. */
   readonly #busy = new Set<string>();
-  /** By container name: the instance whose back-off has had its event. */
+  /** `#announcedBackoffs` maps a container name to the instance whose back-off has had its event. */
   readonly #announcedBackoffs = new Map<string, string>();
   /** Aborted when the pod terminates, to end the starts that are under way. */
   readonly #starting = new AbortController();
-  /** As the API has it. */
+  /** The pod as the API has it. */
   #wanted: Pod;
-  /** With the sizes that are allocated. */
+  /** The pod with the sizes that are allocated. */
   #pod: Pod;
   #state: WorkerState = "bound";
   #passes: PassState = "idle";
@@ -163,7 +163,7 @@ export class PodWorker {
     this.#stops = new ContainerStops({ world, runtime, host, events, podIp });
   }
 
-  /** With the sizes that are allocated. */
+  /** Returns the pod with the sizes that are allocated. */
   get pod(): Pod {
     return this.#pod;
   }

@@ -25,9 +25,9 @@ export interface PodWorkersOptions extends Omit<
   readonly statuses: StatusWriter;
   readonly references: ReferenceCache;
   readonly images: ImageManager;
-  /** Of the node. */
+  /** Returns the pressure conditions of the node. */
   readonly pressure: () => ReadonlySet<PressureCondition>;
-  /** As last read or written. It may be minutes old. */
+  /** Returns the Node as it was last read or written. It may be minutes old. */
   readonly node: () => Node | undefined;
   readonly isShuttingDown: () => boolean;
   /** Static pods have no API object for their status, and none to delete. */
@@ -45,7 +45,7 @@ const retryMs = 1000;
 export class PodWorkers {
   readonly #options: PodWorkersOptions;
   readonly #workers = new Map<string, PodWorker>();
-  /** By uid: new pods that are admitted when the Node has been read again. */
+  /** `#waiting` holds, by uid, the new pods that are admitted when the Node has been read again. */
   readonly #waiting = new Map<string, Pod>();
   #isStopped = false;
 
@@ -57,7 +57,7 @@ export class PodWorkers {
     return [...this.#workers.values()].map(({ pod }) => pod);
   }
 
-  /** Of the pods that are not over. */
+  /** Returns the workers of the pods that are not over. */
   get counted(): readonly PodWorker[] {
     return [...this.#workers.values()].filter(({ isCounted }) => isCounted);
   }

@@ -27,8 +27,8 @@ export class Replacements {
   }
 
   /**
-   * Until when no status is reported, because a container with a new image or size is about to start. Clients of
-   * upstream's kubelet do not see this gap either. Undefined: there is none.
+   * Returns the time until which no status is reported, because a container with a new image or size is about to start.
+   * Clients of upstream's kubelet do not see this gap either. Returns undefined if there is no gap.
    */
   gapEndMs({ containers, lastStarts, nowMs, termination }: PodView): number | undefined {
     if (termination || this.#reasons.size === 0) return undefined;

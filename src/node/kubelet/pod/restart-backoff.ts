@@ -15,7 +15,7 @@ const maxMs = 300_000;
 /** A container that ran this long starts over at the initial delay. */
 const resetMs = 2 * maxMs;
 
-/** The rest of the delay after a failure at `failedAtMs`. Undefined: try at once. */
+/** The rest of the delay after a failure at `failedAtMs`. Undefined means to try at once. */
 export function remainingDelay(backoff: Backoff | undefined, failedAtMs: number, nowMs: number): number | undefined {
   if (!backoff || failedAtMs - backoff.sinceMs > resetMs || isFromFuture(failedAtMs, nowMs)) return undefined;
   const remaining = failedAtMs + backoff.delayMs - nowMs;

@@ -12,7 +12,7 @@ export interface Refusal {
 
 const appArmorAnnotation = "container.apparmor.security.beta.kubernetes.io/";
 
-/** Without these fields the pod would get more than its author has allowed. Reasons are those of upstream. */
+/** Without these fields, the pod would get more than its author has allowed. The reasons are those of upstream. */
 export function unsupportedField(pod: Pod, features: RuntimeVersion): Refusal | undefined {
   const { os, securityContext } = specOf(pod);
   if (os && os.name !== "linux") {

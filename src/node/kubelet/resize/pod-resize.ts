@@ -45,7 +45,7 @@ export interface ResizeRefusal {
 
 /** What the plan and the status of a pod need to know. */
 export interface ResizeView {
-  /** When `actuate` has work. Undefined: it has none. */
+  /** The time at which `actuate` has work. It is undefined if there is none. */
   readonly dueAtMs?: number | undefined;
   /** Ids of the containers that get their new size by a restart. */
   readonly restarts: ReadonlySet<string>;
@@ -69,7 +69,7 @@ const retryMs = 5_000;
 
 const fileOf = ({ podDirectory }: PodResizeOptions, pod: Pod) => `${podDirectory(pod.metadata.uid!)}/sizes.json`;
 
-/** Resolves with what an earlier kubelet has allocated. Undefined: nothing is known, and the spec counts. */
+/** Resolves with what an earlier kubelet has allocated. Undefined means that nothing is known, and the spec counts. */
 export async function readSavedSizes(
   options: PodResizeOptions,
   pod: Pod,
@@ -94,7 +94,7 @@ export class PodResize {
    */
   #mayDiffer: boolean;
   #pending: ResizeView["pending"];
-  /** Of the spec whose sizes are allocated, until they are in force. */
+  /** The generation of the spec whose sizes are allocated is kept until they are in force. */
   #started: { readonly generation: number | undefined } | undefined;
   #failure: { readonly message: string; readonly retryAtMs: number } | undefined;
 

@@ -43,7 +43,7 @@ export function containerSizeOf(pod: Pod, { resources }: Container): ContainerSi
   return { own: resources ?? {}, ...(podLimits ? { podLimits } : {}) };
 }
 
-/** Request and limit of `cpu` in thousandths, or of `memory` in bytes. 0: none. */
+/** Request and limit of `cpu` in thousandths, or of `memory` in bytes. 0 means that there is none. */
 export function amountsOf({ own, podLimits }: ContainerSize, resource: "cpu" | "memory") {
   const parse = resource === "cpu" ? milli : units;
   const limit = parse(own.limits?.[resource]);

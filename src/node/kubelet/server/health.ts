@@ -6,7 +6,7 @@ const names = ["ping", "log", "syncloop"] as const;
 export class HealthChecks {
   #runs = 0;
 
-  /** `name`: one of the checks; absent: all. Undefined: there is no such check. */
+  /** Runs the check `name`, or all checks if it is absent. The result is undefined if there is no such check. */
   run({ name, isVerbose = false }: { readonly name?: string; readonly isVerbose?: boolean } = {}): string | undefined {
     if (name !== undefined && !(names as readonly string[]).includes(name)) return undefined;
     this.#runs++;

@@ -90,6 +90,6 @@ async function readResize(stream: SpdyStream | undefined, input: RemoteCommandIn
       if (size) input.resize(size);
     }
   } catch {
-    // As above.
+    // The client reset the stream, is gone, or has sent a size that is not JSON.
   }
 }

@@ -45,7 +45,10 @@ export class LocalVolumes implements VolumePlugin {
     return request.persistent?.spec?.csi?.driver === localVolumeDriver ? this.#setUp(request) : undefined;
   }
 
-  /** Starts the copy unless it exists or is under way. False: ask again. Rejects once for each failure. */
+  /**
+   * Starts the copy unless it exists or is under way. If the result is false, the caller asks again. Rejects once for
+   * each failure.
+   */
   async copy(kind: LocalKind, handle: string, { from, sizeBytes }: LocalCopy): Promise<boolean> {
     const { world } = this.#options;
     const to = this.#pathOf(kind, handle);

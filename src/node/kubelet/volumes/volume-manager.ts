@@ -133,7 +133,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 
 const isInMemory = (medium = ""): boolean => medium === "Memory" || medium.startsWith("HugePages");
 
-/** The files count as memory of the pod, so its limit is theirs, too. 0: the kernel's default. */
+/** The files count as memory of the pod, so its limit is theirs, too. 0 selects the kernel's default. */
 function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
   const limits = [units(sizeLimit), podCgroupOf(pod).memoryLimitBytes].filter((bytes) => bytes > 0);
   return limits.length === 0 ? 0 : Math.min(...limits);

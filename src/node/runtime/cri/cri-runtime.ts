@@ -56,7 +56,7 @@ export interface CriRuntimeOptions {
   /** A container's log is rotated when it has this size. */
   readonly logSizeMax: number;
   readonly logFilesMax: number;
-  /** How often logs are measured and the pod network is repaired. Default: 10 s, as upstream. */
+  /** How often logs are measured and the pod network is repaired. The default is 10 s, as upstream. */
   readonly upkeepPeriodMs?: number;
   /** See CriStateOptions. */
   readonly listPeriodMs?: number;

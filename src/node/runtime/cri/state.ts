@@ -12,7 +12,9 @@ export interface CriStateOptions {
   readonly world: World;
   readonly connection: CriConnection;
   readonly owner: string;
-  /** Time between two lists, if the runtime has no events (containerd 1.6). Default: 1 s, as upstream's kubelet. */
+  /**
+   * Time between two lists, if the runtime has no events (containerd 1.6). The default is 1 s, as upstream's kubelet.
+   */
   readonly listPeriodMs?: number | undefined;
   /** `onReady` is called before a sandbox is listed as ready. If it rejects, the sandbox counts as not ready. */
   readonly onReady: (sandbox: SandboxRecord) => Promise<void>;

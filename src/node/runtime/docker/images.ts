@@ -75,5 +75,5 @@ export function createDockerImages(docker: () => Promise<Docker>): ImageService 
   };
 }
 
-/** Without a tag Docker would pull every tag there is. */
+/** Without a tag, Docker would pull every tag there is. */
 const withTag = (reference: string): string => (/(@|:[^/]*$)/.test(reference) ? reference : `${reference}:latest`);

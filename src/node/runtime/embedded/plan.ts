@@ -83,7 +83,7 @@ export interface ContainerPlan extends ProcessPlan {
   readonly mounts: readonly BindMount[];
   readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
   readonly rootChanges?: RootChanges | undefined;
-  /** Where the links of the image lead the working directory. Absent: it has none on its way. */
+  /** Where the links of the image lead the working directory. The field is absent if there is no link on the way. */
   readonly workingDirectoryTarget?: string;
   /** The container may use device nodes that it makes in /dev, as far as its control group allows. */
   readonly mayMakeDevices?: boolean;

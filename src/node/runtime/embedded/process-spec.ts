@@ -15,7 +15,7 @@ export interface ImageProcessConfig {
   readonly workingDirectory: string;
   readonly user: string;
   readonly stopSignal: string;
-  /** Paths of `VOLUME`. Absent: none. */
+  /** Paths of `VOLUME`. */
   readonly volumes?: readonly string[];
 }
 
@@ -25,7 +25,7 @@ export interface ProcessContext {
   readonly hostname: string;
   readonly passwd: string;
   readonly group: string;
-  /** The text of the profile that `config` names, and the machine. Absent: it names none. */
+  /** The text of the profile that `config` names, and the machine. The field is absent if `config` names no profile. */
   readonly seccompProfile?: { readonly text: string } & Omit<ProfileContext, "capabilities">;
 }
 

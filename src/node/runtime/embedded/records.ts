@@ -72,7 +72,7 @@ export interface ProcessSpec {
   readonly capabilities: readonly Capability[];
   readonly noNewPrivileges: boolean;
   readonly seccomp: boolean;
-  /** `struct sock_filter[]` in base64. Absent: the default filter. */
+  /** `struct sock_filter[]` in base64. If it is absent, the default filter applies. */
   readonly seccompFilter?: string;
 }
 

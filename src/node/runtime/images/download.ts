@@ -13,7 +13,10 @@ export interface DownloadOptions {
   readonly clock: Clock;
   readonly pace: Pace;
   readonly bytesMax: number;
-  /** Asks for the rest from `offset`. Resolves with undefined if the source cannot do that. Absent: the same. */
+  /**
+   * Asks for the rest from `offset`. Resolves with undefined if the source cannot do that. A source may also leave the
+   * function out.
+   */
   readonly resume?: (offset: number) => Promise<ReadableStream<Uint8Array> | undefined>;
   /** Makes the error with which the stream ends. */
   readonly failed: (detail: string, cause?: unknown) => Error;

@@ -34,7 +34,7 @@ export interface OwnImage {
   readonly reference: string;
   /** Digest of the configuration. */
   readonly id: string;
-  /** Of the manifest, which has the digests of all other blobs. */
+  /** The digest of the manifest, which has the digests of all other blobs. */
   readonly digest: string;
   /** The size of the layers as they are transferred. */
   readonly sizeBytes: number;

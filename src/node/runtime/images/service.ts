@@ -30,7 +30,7 @@ export interface EmbeddedImagesOptions {
   readonly agentCommand: readonly string[];
   /** Layers of existing containers. */
   readonly layersInUse: () => ReadonlySet<number>;
-  /** `registries` is called for each pull. Default: no mirrors and no settings. */
+  /** `registries` is called for each pull. The default is no mirrors and no settings. */
   readonly registries?: (() => Registries) | undefined;
   /** How slow a registry may be. */
   readonly pace?: Pace;

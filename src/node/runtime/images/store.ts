@@ -51,7 +51,7 @@ export interface ImageRecord {
 export interface LayerRecord {
   readonly diffId: string;
   readonly bytes: number;
-  /** See `UntarResult`. Absent: none. */
+  /** See `UntarResult`. */
   readonly impliedDirectories?: readonly string[];
 }
 

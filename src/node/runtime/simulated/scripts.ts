@@ -8,7 +8,7 @@ export interface SimulatedRuntimeOptions {
   readonly script?: (container: ContainerConfig, sandbox: SandboxConfig) => ContainerScript;
   /** `sandboxScript` is called once for each sandbox. */
   readonly sandboxScript?: (sandbox: SandboxConfig) => { readonly delayMs?: number; readonly error?: string };
-  /** What `pull` finds. Absent: every reference exists. */
+  /** What `pull` finds. By default, every reference exists. */
   readonly registry?: (reference: string, auth: string | undefined) => PullScript;
   /** Images that are present from the start. */
   readonly images?: readonly string[];
@@ -20,7 +20,7 @@ export interface ContainerScript {
   readonly createError?: string;
   readonly startDelayMs?: number;
   readonly startError?: string;
-  /** The process exits by itself after this time. Absent: it runs until it is stopped. */
+  /** The process exits by itself after this time. By default, it runs until it is stopped. */
   readonly exitAfterMs?: number;
   readonly exitCode?: number;
   readonly exitReason?: string;
@@ -31,7 +31,7 @@ export interface ContainerScript {
   readonly stopExitCode?: number;
   /** The container uses this much while it runs. By default it uses nothing. */
   readonly usage?: { readonly cpus: number; readonly memoryBytes: number };
-  /** Answers exec. Default: exit code 0, no output. */
+  /** Answers exec. The default is exit code 0, no output. */
   readonly exec?: (command: readonly string[], stdin: string) => ExecAnswer;
   /** The function of a port answers `dial`. Other ports refuse the connection. */
   readonly listen?: Readonly<Record<number, (request: Uint8Array) => Uint8Array>>;

@@ -70,7 +70,7 @@ export interface TrafficCount {
 
 export interface SandboxUsage {
   readonly sandboxId: string;
-  /** Of all containers, also those that have ended. Undefined if they have no common control group. */
+  /** The time of all containers, also those that have ended. Undefined if they have no common control group. */
   readonly cpuNs: number | undefined;
   /** `network` is undefined with the node's network. */
   readonly network: NetworkUsage | undefined;

@@ -312,7 +312,7 @@ class RemoteStorage implements EtcdStorage {
 function finalError(error: RpcError, isWriting: boolean): unknown {
   if (error.message === proposalDropped) return storageError("ProposalDropped", error);
   const type = storageErrorTypeOf(error);
-  // Of a write, "leader changed" does not say whether it went through before.
+  // For a write, "leader changed" does not say whether it went through before.
   if (type !== undefined && type !== "NotLeader") return storageError(type, error);
   if (error.isUnsent) return undefined;
   if (error.code === "ResourceExhausted") return storageError("TooLarge", error);

@@ -7,7 +7,10 @@ export interface EtcdServerOptions extends EtcdApiOptions {
   readonly address: string;
   /** `port` is 0 for any free one. */
   readonly port: number;
-  /** PEM. Clients need a certificate of `clientCa`. Undefined: plain text without authentication. */
+  /**
+   * The texts are PEM. Clients need a certificate of `clientCa`. If `tls` is undefined, the server speaks plain text
+   * without authentication.
+   */
   readonly tls: { readonly key: string; readonly cert: string; readonly clientCa: string } | undefined;
 }
 

@@ -226,8 +226,8 @@ export class Archive {
   }
 
   /**
-   * One step of deleting versions beyond the limits. True: there is more to do. Throws `TooLarge` when the newest
-   * versions alone exceed the limit.
+   * One step of deleting versions beyond the limits. Returns true if there is more to do. Throws `TooLarge` when the
+   * newest versions alone exceed the limit.
    */
   maintain(nowMs: number): boolean {
     if (this.#sweptKey === undefined) {

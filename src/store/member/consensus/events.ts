@@ -18,7 +18,7 @@ export type RefusalReason = "NotLeader" | "NoSpace";
 
 export interface ConsensusEvents {
   readonly onCommitted: (entries: readonly CommittedEntry[]) => void;
-  /** State applied up to `index` may be read. Undefined: no quorum confirmed the read in time. */
+  /** State applied up to `index` may be read. `index` is undefined if no quorum confirmed the read in time. */
   readonly onRead: (read: number, index: number | undefined) => void;
   /** These proposals are in no log and never will be. */
   readonly onRefused: (proposals: readonly number[], reason: RefusalReason) => void;

@@ -37,7 +37,7 @@ export interface LocalConsensusOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly segmentSizeBytes: number | undefined;
-  /** Disk space for the time when the disk is full. Default: none. */
+  /** Disk space for the time when the disk is full. The default is none. */
   readonly reserveBytes?: number | undefined;
   /** If `peers` is absent, the member stays alone. */
   readonly peers: PeerTransport | undefined;

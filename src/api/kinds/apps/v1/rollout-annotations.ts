@@ -4,7 +4,7 @@ import type { KubeObject } from "#api/meta/object.ts";
 import { type FieldError, invalidValue } from "#api/meta/status.ts";
 
 export interface RolloutGuard {
-  /** The shares of the requests that a new version gets, one after the other. Empty: no canary. */
+  /** The shares of the requests that a new version gets, one after the other. An empty list means no canary. */
   readonly canaryPercents: readonly number[];
   /** How long each step and the complete roll-out are watched. */
   readonly observeMs: number;

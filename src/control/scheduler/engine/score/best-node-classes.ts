@@ -233,7 +233,7 @@ export class BestNodeClasses extends BlockTable {
     for (const [at, each] of scored.entries()) each.score += factor * spreadScore(rounded[at]!, bounds);
   }
 
-  /** Of the nodes with this total score, the slot of the one at `index` in order of name. */
+  /** Returns the slot of the node at `index`, in order of name, among the nodes with this total score. */
   #find(total: number, index: number): number {
     let left = index;
     let block = 0;

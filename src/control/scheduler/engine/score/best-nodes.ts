@@ -59,7 +59,7 @@ export class BestNodes extends BlockTable {
     this.#equals[block] = equals;
   }
 
-  /** Of the nodes with this score, the slot of the one at `index` in order of name. */
+  /** Returns the slot of the node at `index`, in order of name, among the nodes with this score. */
   #find(score: number, index: number): number {
     let left = index;
     let block = 0;

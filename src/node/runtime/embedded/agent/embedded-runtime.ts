@@ -73,7 +73,7 @@ export interface EmbeddedRuntimeOptions {
   /** How to run this program again, e.g. `["/usr/bin/agent"]` or `["bun", "cmd/agent/main.ts"]`. */
   readonly agentCommand: readonly string[];
   readonly network: PodNetwork;
-  /** Prefix of all control groups. Default: none, so `kubepods` is at the top of each hierarchy. */
+  /** Prefix of all control groups. By default there is none, so `kubepods` is at the top of each hierarchy. */
   readonly cgroupRoot?: string;
   /** Sockets and mounts; default below /run, by a hash of `directory`. */
   readonly runDirectory?: string;

@@ -51,7 +51,7 @@ test.skipIf(!canRun)("a fork bomb stops at the limit of its pod and harms no oth
   const bystander = (await context.run({ command: ["sleep", "1000"] })).containerId;
   const { id } = await context.sandbox({ pidsLimit: 40 });
   const sibling = (await context.run({ name: "sibling", command: ["sleep", "1000"] }, id)).containerId;
-  // Without the limit there would be 400 processes. The shell that cannot fork ends, which leaves room for one.
+  // Without the limit, there would be 400 processes. The shell that cannot fork ends, which leaves room for one.
   const script = "(for i in $(seq 400); do sleep 1000 & done) & wait $!; echo ready; exec sleep 1000";
   const bomb = (await context.run({ name: "bomb", command: shell(script), logPath: "bomb/0.log" }, id)).containerId;
   await untilReady(bomb);
