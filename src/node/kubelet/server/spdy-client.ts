@@ -90,6 +90,6 @@ async function readResize(stream: SpdyStream | undefined, input: RemoteCommandIn
       if (size) input.resize(size);
     }
   } catch {
-    // The client reset the stream, is gone, or has sent a size that is not JSON.
+    // The client reset the stream, or is gone. `receive` reports the latter.
   }
 }
