@@ -268,7 +268,7 @@ const filesWithIo: readonly string[] = [
   "store/etcd/snapshot/sha256.ts",
   "store/history/archive/**",
   "store/member/log/file-disk.ts",
-  "store/member/peers/{peer-link,tls-peers}.ts",
+  "store/member/peers/{peer-connection,tls-peers}.ts",
   "store/member/thread/{consensus-thread,consensus-worker}.ts",
 ];
 

@@ -25,7 +25,7 @@ export interface TokenWebhook {
   readonly server: ReviewServer;
   /** The version of `authentication.k8s.io`. */
   readonly version: string;
-  /** How long an answer is valid, whether or not the token is. */
+  /** `cacheMs` says how long an answer is valid, whether or not the token is. */
   readonly cacheMs: number;
 }
 
@@ -35,7 +35,7 @@ export interface AccessWebhook {
   readonly name: string;
   readonly server: ReviewServer;
   readonly timeoutMs: number;
-  /** How long an answer is valid; 0: for one request. */
+  /** `authorizedMs` says how long an answer is valid; 0: for one request. */
   readonly authorizedMs: number;
   readonly unauthorizedMs: number;
   /** The version of `authorization.k8s.io`. */

@@ -52,7 +52,7 @@ export function chain(options: ChainOptions): readonly Middleware[] {
     options.audit.auditRequest,
     impersonateUser(options.authorizer),
     takeSeat(options),
-    spreadOverTurns,
+    limitRequestsPerTurn,
     compressLarge(options.limits),
     authorizeRequest(options.authorizer),
   ];
@@ -231,7 +231,7 @@ const takeSeat =
  * Requests that arrive together are served in several turns of the event loop. Health checks never wait, nor do clients
  * in this process.
  */
-const spreadOverTurns: Middleware = (context, next) => {
+const limitRequestsPerTurn: Middleware = (context, next) => {
   const isWaiting = context.info.type === "resource" && !acceptsLocalObjects(context.request);
   const waiting = isWaiting ? context.eventLoop.begin() : undefined;
   return waiting === undefined ? next(context) : waiting.then(() => next(context));

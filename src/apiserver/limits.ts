@@ -11,7 +11,7 @@ export interface Limits {
   readonly queueWaitMs: number;
   /** Requests that take longer get 504, except watches, logs and upgraded connections. */
   readonly requestTimeoutMs: number;
-  /** How long `close` waits for requests in flight. */
+  /** `drainMs` says how long `close` waits for requests in flight. */
   readonly drainMs: number;
   /** Events kept per resource, from which watches resume. Older resourceVersions get 410 Expired. */
   readonly watchWindowEvents: number;
@@ -21,10 +21,10 @@ export interface Limits {
   readonly watchWindowMs: number;
   /** A watch with more unread bytes is ended. The client resumes it from its last resourceVersion. */
   readonly watchBufferBytesMax: number;
-  /** How long a read waits for the cache to reach a revision before it answers Timeout. */
+  /** `cacheWaitMs` says how long a read waits for the cache to reach a revision before it answers Timeout. */
   readonly cacheWaitMs: number;
   readonly bookmarkIntervalMs: number;
-  /** How often objects are tried again that could not be decrypted. */
+  /** `unreadableRetryMs` says how often objects are tried again that could not be decrypted. */
   readonly unreadableRetryMs: number;
   /** Lifetime of a watch without timeoutSeconds: uniformly between this and twice this. */
   readonly watchTimeoutMinMs: number;

@@ -61,7 +61,10 @@ export interface ApiServerOptions {
    * connection is open.
    */
   readonly isAccepted?: (user: CertificateUser) => Promise<boolean | undefined> | undefined;
-  /** How long pods without own tolerations stay on a node that is not ready or unreachable. Default 5. */
+  /**
+   * `defaultTolerationSeconds` says how long pods without own tolerations stay on a node that is not ready or
+   * unreachable. Default 5.
+   */
   readonly defaultTolerationSeconds?: number;
   /**
    * The `externalIPs` of Services must be in these ranges. By default all addresses are allowed, as they are upstream.

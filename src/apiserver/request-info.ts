@@ -12,7 +12,7 @@ export interface ResourceRequestInfo extends GroupVersionResource {
   readonly namespace: string;
   readonly name: string;
   readonly subresource: string;
-  /** What follows the subresource, without the leading slash. */
+  /** `rest` is what follows the subresource, without the leading slash. */
   readonly rest: string;
 }
 

@@ -42,8 +42,8 @@ export interface StructField {
   readonly element: PathElement;
   readonly shape: Shape;
   /**
-   * What Go's encoder writes for the field when it is not set. It is undefined for most fields, for which Go writes
-   * nothing.
+   * `zero` is what Go's encoder writes for the field when it is not set. It is undefined for most fields, for which Go
+   * writes nothing.
    */
   readonly zero: unknown;
 }

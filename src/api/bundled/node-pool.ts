@@ -37,7 +37,7 @@ export interface NodePoolStatus {
   readonly observedGeneration?: number;
   readonly nodes?: number;
   readonly machines?: readonly Machine[];
-  /** What the last new node really offered. It corrects `spec.capacity`. */
+  /** `allocatable` holds what the last new node really offered. It corrects `spec.capacity`. */
   readonly allocatable?: Readonly<Record<string, string>>;
   /** Machines in a row that did not become nodes, and when the pool is tried again. */
   readonly failures?: number;

@@ -37,7 +37,7 @@ function endOfString(text: string, start: number): number {
 export interface JsonScan {
   /** Paths such as `spec.containers[0].image`, in order of appearance. */
   readonly duplicates: readonly string[];
-  /** Why the text is not JSON, without a prefix. */
+  /** `error` says why the text is not JSON, without a prefix. */
   readonly error: string | undefined;
 }
 

@@ -188,7 +188,7 @@ interface FieldInfo {
   readonly number: number;
   readonly type: Type;
   readonly isInline: boolean;
-  /** What Go writes for a field that is not set. Empty for pointers, lists and maps. */
+  /** `unset` is what Go writes for a field that is not set. Empty for pointers, lists and maps. */
   readonly unset: Uint8Array;
 }
 

@@ -1,4 +1,4 @@
-/** The rules for the address of a webhook: a URL or a Service. For admission and conversion webhooks. */
+/** Admission and conversion webhooks share these rules for their address, which is a URL or a Service. */
 import { checkDns1123Subdomain, checkPortNumber } from "./names.ts";
 import { invalidValue, required } from "./status.ts";
 import type { FieldError } from "./status.ts";

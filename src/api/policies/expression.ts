@@ -14,7 +14,7 @@ import {
 export interface Expression {
   readonly text: string;
   readonly program: Program | undefined;
-  /** Why the expression has no program, in upstream's words. */
+  /** `problem` says why the expression has no program, in upstream's words. */
   readonly problem: string | undefined;
 }
 

@@ -34,7 +34,10 @@ const rules: readonly Rule[] = [
 
 export interface Observation {
   readonly nowMs: number;
-  /** How long an object may be pending, starting or unready before that is a problem. The default is 30 s. */
+  /**
+   * `graceMs` says how long an object may be pending, starting or unready before that is a problem. The default is 30
+   * s.
+   */
   readonly graceMs?: number;
 }
 

@@ -120,6 +120,6 @@ export interface Routes {
 
 export interface HostOwner {
   readonly namespace: string;
-  /** When the oldest object with the host was created. RFC 3339. */
+  /** `since` says when the oldest object with the host was created. RFC 3339. */
   readonly since: string;
 }

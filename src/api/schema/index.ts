@@ -137,7 +137,7 @@ export class StructType {
     return (this.#members ??= this.#source());
   }
 
-  /** Fields as in JSON: inlined structs are replaced by their fields. In declaration order. */
+  /** Returns the fields as JSON has them, in declaration order. Inlined structs are replaced by their fields. */
   get fields(): ReadonlyMap<string, Field> {
     return (this.#fields ??= new Map(flatten(this.members)));
   }

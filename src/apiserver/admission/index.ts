@@ -81,7 +81,8 @@ export function allPlugins(context: PluginContext): readonly AdmissionPlugin[] {
 }
 
 /**
- * What the results of reusable plugins depend on besides the request, and what decides whether the other plugins match.
+ * `reuseDependencies` lists what the results of reusable plugins depend on besides the request, and what decides
+ * whether the other plugins match.
  */
 export const reuseDependencies: readonly ResourceName[] = [
   ...["limitranges", "namespaces", "serviceaccounts"].map((resource) => ({ group: "", resource })),

@@ -30,7 +30,7 @@ export interface PluginContextOptions {
 
 const namespaces = { group: "", resource: "namespaces" };
 const serviceAccounts = { group: "", resource: "serviceaccounts" };
-/** How often, and in which intervals, to look for the `default` account of a new namespace. */
+/** `accountTriesMax` says how often, and in which intervals, to look for the `default` account of a new namespace. */
 const accountTriesMax = 20;
 const accountIntervalMs = 100;
 

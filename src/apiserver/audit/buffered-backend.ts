@@ -23,7 +23,7 @@ export interface BackendOptions {
     /** Most events that wait. */
     readonly bufferSize: number;
     readonly sizeMax: number;
-    /** How long a batch waits until it is full. */
+    /** `waitMs` says how long a batch waits until it is full. */
     readonly waitMs: number;
     /** The rate counts batches. */
     readonly throttle?: Rate | undefined;

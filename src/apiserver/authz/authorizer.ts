@@ -10,7 +10,7 @@ export interface Decision {
   readonly reason: string;
   /** `denied` is true if the modes after this one must not allow the request. */
   readonly denied?: boolean;
-  /** Why a mode could not decide. */
+  /** `error` says why a mode could not decide. */
   readonly error?: string;
 }
 
@@ -40,7 +40,7 @@ export interface GrantedRules {
     readonly verbs: readonly string[];
     readonly nonResourceURLs: readonly string[];
   }[];
-  /** Why the lists may be incomplete. */
+  /** `problems` says why the lists may be incomplete. */
   readonly problems: readonly string[];
 }
 

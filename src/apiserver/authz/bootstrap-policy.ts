@@ -116,7 +116,8 @@ function rulesOfKinds(role: GatheredRole): readonly PolicyRule[] {
 const gatewayKinds = "gateways grpcroutes httproutes referencegrants";
 
 /**
- * What upstream's roles have besides: subresources of other kinds, what is not stored, and the old group `extensions`.
+ * `otherRules` holds what upstream's roles have besides: subresources of other kinds, what is not stored, and the old
+ * group `extensions`.
  */
 const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
   view: [

@@ -60,7 +60,7 @@ async function createKubernetesService(options: BootstrapOptions): Promise<void>
   await ensure(options, "", "services", kubernetesService(options));
 }
 
-/** What an upstream cluster does not have. */
+/** Creates what an upstream cluster does not have. */
 async function createAdditions(options: BootstrapOptions): Promise<void> {
   await Promise.all([
     ensure(options, "storage.k8s.io", "storageclasses", cloneJson(localClass)),

@@ -29,7 +29,10 @@ export interface EncryptedStorageOptions {
 
 /** The loop yields after this many decrypted values. This takes about two milliseconds. */
 const sliceValues = 256;
-/** How long events wait for a key that is fetched. Then the value counts as unreadable, until it is read again. */
+/**
+ * `fetchMsMax` says how long events wait for a key that is fetched. Then the value counts as unreadable, until it is
+ * read again.
+ */
 const fetchMsMax = 500;
 
 type Value = Pick<KeyValue, "key" | "value">;

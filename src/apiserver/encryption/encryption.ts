@@ -15,7 +15,7 @@ import { isUnreadable } from "./unreadable.ts";
 
 export interface EncryptionOptions extends ClusterKeysOptions {
   readonly definitions: readonly ResourceDefinition[];
-  /** How long keys are kept that only old versions of objects need. */
+  /** `keepKeysMs` says how long keys are kept that only old versions of objects need. */
   readonly keepKeysMs: number;
   /** An EncryptionConfiguration. Secrets that it does not mention are encrypted with the keys of the cluster. */
   readonly configuration?: ConfigurationFile;
@@ -165,7 +165,10 @@ export class Encryption {
     };
   }
 
-  /** Takes one step. Resolves with the time until which nothing is to be done; undefined: go on. */
+  /**
+   * Takes one step. Resolves with the time until which nothing is to be done, or with undefined if the next step is
+   * due.
+   */
   async #leadOnce(leaderKey: LeaderKey, isStopped: () => boolean): Promise<number | undefined> {
     const { world, storage } = this.#options;
     const keepMs = Math.max(this.#options.keepKeysMs, keepMsMin);

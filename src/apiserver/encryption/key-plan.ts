@@ -80,7 +80,7 @@ export type LeaderStep =
 export interface LeaderView extends ServerView {
   readonly nowMs: number;
   readonly writeConfiguration: string;
-  /** How long keys are kept that only old versions of objects need. */
+  /** `keepMs` says how long keys are kept that only old versions of objects need. */
   readonly keepMs: number;
 }
 

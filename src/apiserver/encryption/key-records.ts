@@ -45,7 +45,7 @@ export interface ServerRecord {
   /** Keys for this server are encrypted with these two: see `key-exchange.ts`. */
   readonly publicKey: string;
   readonly secretName: string;
-  /** How it stores new values: see `ResourceTransformers.writeConfiguration`. */
+  /** `writeConfiguration` says how it stores new values: see `ResourceTransformers.writeConfiguration`. */
   readonly writeConfiguration: string;
 }
 

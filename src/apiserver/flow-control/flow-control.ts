@@ -60,9 +60,9 @@ interface Level {
   /** `queues` is undefined when requests without a free seat are refused. */
   queues: QueueSet<Waiter> | undefined;
   executing: number;
-  /** How many requests of each client execute. */
+  /** `clients` says how many requests of each client execute. */
   readonly clients: Map<string, number>;
-  /** How many requests have got a seat although none was free. */
+  /** `extra` says how many requests have got a seat although none was free. */
   extra: number;
   dispatched: number;
   rejected: number;

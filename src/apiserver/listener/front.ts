@@ -338,7 +338,7 @@ async function answerUpgrade(
   return answer;
 }
 
-/** The body may have no end, as that of a watch. Without a length, it ends with the connection. */
+/** The body may have no end, for example that of a watch. Without a length, it ends with the connection. */
 async function refuse({ data }: FrontSocket, response: Response): Promise<void> {
   const headers = new Headers(response.headers);
   headers.set("connection", "close");

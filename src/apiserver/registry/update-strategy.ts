@@ -21,7 +21,7 @@ import { resourceName } from "./keys.ts";
 import { keepOld, setUpdateMetadata } from "./system-metadata.ts";
 
 export interface UpdateStrategy {
-  /** Which rules `validate` has, if another thread can apply them too. */
+  /** `validation` says which rules `validate` has, if another thread can apply them too. */
   readonly validation?: "update" | "status";
   /** The update is no change of intent, although it changes the spec. */
   readonly keepsGeneration?: boolean;

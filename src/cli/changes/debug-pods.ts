@@ -5,7 +5,7 @@ import { UsageError } from "../errors.ts";
 
 interface Profile {
   readonly securityContext?: SecurityContext;
-  /** What a pod on a node shares with it. */
+  /** `host` holds what a pod on a node shares with it. */
   readonly host?: "namespaces" | "namespaces and files";
 }
 

@@ -10,7 +10,8 @@ import type { Io } from "../terminal/io.ts";
 export interface HelloOptions {
   readonly port?: string;
   /**
-   * How long the server accepts connections after SIGTERM. The cluster needs this time to stop sending requests to it.
+   * `drainMs` says how long the server accepts connections after SIGTERM. The cluster needs this time to stop sending
+   * requests to it.
    */
   readonly drainMs?: string;
 }

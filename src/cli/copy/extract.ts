@@ -11,7 +11,7 @@ import { oneLine } from "../output/text.ts";
 export interface Extraction {
   /** The file or folder that the container was asked for, without its parents. `.` for the contents of a folder. */
   readonly name: string;
-  /** What `name` becomes. */
+  /** `destination` is what `name` becomes. */
   readonly destination: string;
   readonly warn: (text: string) => void;
 }

@@ -21,7 +21,7 @@ export interface TokenInfo {
   readonly expires: string;
   readonly isExpired: boolean;
   readonly description: string;
-  /** How many machines have joined with it, and may. A limit of 0 allows any number. */
+  /** `uses` says how many machines have joined with it, and may. A limit of 0 allows any number. */
   readonly uses: number;
   readonly usesMax: number;
   /** The last machine that joined, and when; empty when it was not used. */

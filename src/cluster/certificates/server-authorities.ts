@@ -1,4 +1,4 @@
-/** Keeps the authorities of a server like those of its cluster, while they are replaced and after the server was off. */
+/** Keeps the authorities of a server equal to those of its cluster, during a rotation and after the server was off. */
 import { joinHostPort, type World } from "#lib/base/index.ts";
 import { keyProof, type PkiFolder, rotateAuthorityFiles, unseal, writeAuthorityFiles } from "#lib/pki/index.ts";
 import {

@@ -19,9 +19,9 @@ const prepared: NodeReport = { id: "1", version: "", runs: "old", isTrial: false
 interface ModelNode {
   readonly name: string;
   readonly role: UpgradeNode["role"];
-  /** What the node would report now. */
+  /** `state` holds what the node would report now. */
   state: NodeReport;
-  /** What it has reported last. */
+  /** `report` holds what it has reported last. */
   report?: NodeReport;
   /** Rounds until it runs again. */
   downFor: number;

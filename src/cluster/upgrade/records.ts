@@ -24,7 +24,7 @@ export interface UpgradeRequest {
   readonly without: readonly string[];
   /** The time in which a node must become healthy on another program. */
   readonly timeoutMs: number;
-  /** How long the whole cluster must then stay healthy before the node keeps the program. */
+  /** `settleMs` says how long the whole cluster must then stay healthy before the node keeps the program. */
   readonly settleMs: number;
 }
 
@@ -44,9 +44,9 @@ export interface Upgrade extends UpgradeRequest {
   readonly phase: Phase;
   /** The one node that may restart now. It first tries the program, then keeps it. */
   readonly step?: { readonly node: string; readonly action: "try" | "keep" } | undefined;
-  /** What the upgrade waits for, or how it has ended. */
+  /** `message` says what the upgrade waits for, or how it has ended. */
   readonly message: string;
-  /** Why it is rolled back. */
+  /** `cause` says why it is rolled back. */
   readonly cause?: string;
   /** Nodes that the rollback has given up. */
   readonly lost?: readonly string[];
@@ -65,7 +65,7 @@ export interface NodeReport {
   readonly isPrepared: boolean;
   /** `wants` of the last instruction that the node has seen. */
   readonly wants: Side;
-  /** Why the node cannot prepare, or cannot run what is wanted. */
+  /** `problem` says why the node cannot prepare, or cannot run what is wanted. */
   readonly problem?: string | undefined;
 }
 

@@ -12,7 +12,10 @@ export interface UpgradeState {
   /** Checksums. They are equal if the node needs no upgrade, or if there is no new program for it. */
   readonly sha256: Readonly<Record<Side, string>>;
   readonly isPrepared: boolean;
-  /** Why the node cannot run a program. Set before each trial, so a program that crashes the machine runs only once. */
+  /**
+   * `problems` says why the node cannot run a program. Set before each trial, so a program that crashes the machine
+   * runs only once.
+   */
   readonly problems: Readonly<Partial<Record<Side, string>>>;
   /** The last trial that was begun. `path` is beside `program`. */
   readonly trial?: { readonly side: Side; readonly path: string; readonly timeMs: number };

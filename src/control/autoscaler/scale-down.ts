@@ -15,7 +15,7 @@ export interface ScaleDown {
   readonly changes: readonly Change[];
   /** The pods of draining nodes. */
   readonly evictions: readonly Pod[];
-  /** Why a node stays, by its name. */
+  /** `kept` says why a node stays, by its name. */
   readonly kept: ReadonlyMap<string, string>;
 }
 

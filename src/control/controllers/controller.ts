@@ -37,7 +37,7 @@ interface ControllerIdentity {
   readonly name: string;
   /** The ServiceAccount in kube-system that the controller acts as, with upstream's name; `name` unless given. */
   readonly identity?: string;
-  /** What the controller's own client does. Informers read with an identity of their own. */
+  /** `permissions` allows what the controller's own client does. Informers read with an identity of their own. */
   readonly permissions: readonly PolicyRule[];
   /** Keys worked on at once. */
   readonly concurrency: number;
@@ -77,9 +77,9 @@ export interface KindController<T extends KubeObject> extends ControllerIdentity
 }
 
 export interface KindControllerParts<T extends KubeObject> {
-  /** What else wakes the controller. */
+  /** `watches` says what else wakes the controller. */
   readonly watches?: readonly Watch[];
-  /** What the controller remembers by key. It is forgotten when the object is gone. */
+  /** `memories` holds what the controller remembers by key. It is forgotten when the object is gone. */
   readonly memories?: readonly KeyMemory[];
   /** `reconcile` is called for objects that exist, once every memory has caught up. */
   reconcile(object: T, key: string): Promise<ReconcileResult>;
@@ -96,7 +96,10 @@ export interface KeyMemory {
   isCaughtUp?(key: string): boolean;
 }
 
-/** How long a key waits for the informers. The event that brings them up to date usually wakes it earlier. */
+/**
+ * `catchUpMs` says how long a key waits for the informers. The event that brings them up to date usually wakes it
+ * earlier.
+ */
 export const catchUpMs = 100;
 
 export function defineController<T extends KubeObject>(definition: KindController<T>): ControllerDescriptor {
@@ -155,7 +158,7 @@ export interface ControllerOptions {
   readonly probeNodes?: ProbeNodes;
   /** This many finished pods are kept before the oldest are deleted. Upstream's default is 12500, and 0 keeps all. */
   readonly terminatedPodThreshold?: number;
-  /** How long a pod may name a node that does not exist before the pod is deleted. */
+  /** `orphanedPodQuarantineMs` says how long a pod may name a node that does not exist before the pod is deleted. */
   readonly orphanedPodQuarantineMs?: number;
 }
 

@@ -31,7 +31,7 @@ export interface SchedulerOptions {
   /** Pods choose one by `spec.schedulerName`. Pods that name no profile of this list are ignored. */
   readonly profiles?: readonly Profile[];
   readonly extenders?: readonly Extender[];
-  /** How long a pod waits after a failed attempt. */
+  /** `backoff` says how long a pod waits after a failed attempt. */
   readonly backoff?: Backoff;
   /** Bindings and reports under way at once; beyond it scheduling pauses. */
   readonly writesMax?: number;

@@ -10,7 +10,7 @@ export interface ListState<T> {
   readonly items: readonly T[];
   /** `isComplete` is false until the last page has arrived. */
   readonly isComplete: boolean;
-  /** Why the items are missing or out of date. */
+  /** `error` says why the items are missing or out of date. */
   readonly error?: unknown;
 }
 

@@ -91,7 +91,7 @@ export interface Cursor {
   readonly path: Path;
   /** `field` is set if the cursor is in the value of this field. */
   readonly field?: string;
-  /** What is typed so far. */
+  /** `word` is what is typed so far. */
   readonly word: string;
 }
 

@@ -19,7 +19,7 @@ export interface PartFaultsOptions {
   readonly everyMs: number;
   readonly seed: number;
   readonly command: readonly string[];
-  /** How to ask the agent on a data directory. */
+  /** `control` says how to ask the agent on a data directory. */
   readonly control: AgentControl;
   readonly onProgress: (words: string) => void;
 }

@@ -17,12 +17,12 @@ import { StoreClients } from "./store-clients.ts";
 
 export interface ChaosOptions {
   readonly nodes: number;
-  /** How long faults are inflicted. */
+  /** `forMs` says how long faults are inflicted. */
   readonly forMs: number;
   readonly seed: number;
   /** Names of faults; all of them when empty. */
   readonly only: readonly string[];
-  /** How to start this program. */
+  /** `command` says how to start this program. */
   readonly command: readonly string[];
   /** If `historyFile` is absent, the history is not kept. */
   readonly historyFile?: string;
@@ -33,7 +33,7 @@ export interface ChaosReport {
   readonly seed: number;
   readonly nodes: number;
   readonly seconds: number;
-  /** How often each fault was inflicted. */
+  /** `faults` says how often each fault was inflicted. */
   readonly faults: Readonly<Record<string, number>>;
   readonly leaderChanges: number;
   readonly store: {

@@ -11,7 +11,7 @@ export interface Troubles {
   readonly unready: number;
 }
 
-/** How long the containers of a crashing pod run. */
+/** `crashMs` says how long the containers of a crashing pod run. */
 const crashMs = 100;
 /** Shorter than a kubelet's back-off, so that benchmarks end soon. */
 const restartMs = 1_000;

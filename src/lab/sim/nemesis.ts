@@ -35,7 +35,7 @@ export const crashPoints: readonly CrashPoint[] = [
 ];
 
 export class Nemesis {
-  /** How often each fault happened. */
+  /** `counts` says how often each fault happened. */
   readonly counts = new Map<string, number>();
   readonly #options: NemesisOptions;
   #isOver = false;

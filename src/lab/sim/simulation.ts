@@ -44,7 +44,7 @@ export interface Report {
   readonly counts: Readonly<Record<string, number>>;
 }
 
-/** How long a healed core may take until it agrees. */
+/** `convergenceMs` says how long a healed core may take until it agrees. */
 const convergenceMs = 60_000;
 /** For the longest lease on the slowest clock, after the last change of leader. */
 const lapseMs = 60_000;

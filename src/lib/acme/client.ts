@@ -41,7 +41,7 @@ export type Challenge =
   /** It makes a TLS handshake at port 443 (RFC 8737). `prepare` resolves when that would succeed. */
   | { readonly type: "tls-alpn-01"; readonly prepare: (host: string, token: string) => Promise<void> };
 
-/** Where servers ask for the answer to a challenge, followed by the token. */
+/** `challengePath` says where servers ask for the answer to a challenge, followed by the token. */
 export const challengePath = "/.well-known/acme-challenge/";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;

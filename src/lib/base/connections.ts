@@ -11,7 +11,7 @@ export interface ConnectionsOptions<T> {
   readonly close: (connection: T) => void;
   /** For the handshake and the headers of the first request, however slowly their bytes arrive. */
   readonly firstRequestMs?: number | undefined;
-  /** How many files this process may open, and how many of them a connection needs. */
+  /** `openFilesMax` says how many files this process may open, and how many of them a connection needs. */
   readonly openFilesMax: number;
   readonly filesPerConnection: number;
 }

@@ -10,7 +10,7 @@ export type DeepReadonly<T> = T extends (...parameters: never[]) => unknown
 let isFreezing = false;
 
 /**
- * Makes `shared` freeze what it gets. For tests: a write to a shared object throws there. In production it would cost
+ * Makes `shared` freeze what it gets, so that a write to a shared object throws in tests. In production it would cost
  * too much.
  */
 export function freezeShared(): void {

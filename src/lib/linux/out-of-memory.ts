@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 
 /**
- * How early the kernel ends this process when memory is short: from -1000 (never) to 1000 (first). Does nothing where that
- * is not allowed, as without root or in some containers.
+ * Sets how early the kernel ends this process when memory is short: from -1000 (never) to 1000 (first). Does nothing
+ * where that is not allowed, as without root or in some containers.
  */
 export function setOutOfMemoryScore(score: number): void {
   try {

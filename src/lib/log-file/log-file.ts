@@ -29,7 +29,7 @@ interface OpenFile {
   isTorn: boolean;
 }
 
-/** How often to look whether the file was moved or deleted by another program. */
+/** `lookIntervalMs` says how often to look whether the file was moved or deleted by another program. */
 const lookIntervalMs = 1_000;
 const newline = 0x0a;
 

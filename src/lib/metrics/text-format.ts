@@ -12,7 +12,7 @@ export interface Value {
   /** The labels are a result of `formatLabels`. */
   readonly labels: string;
   readonly value: number;
-  /** Time of the measurement; absent: that of the scrape. */
+  /** The time of the measurement. The default is the time of the scrape. */
   readonly atMs?: number;
 }
 
@@ -39,7 +39,7 @@ export const joinLabels = (...labels: readonly string[]): string => labels.filte
 export interface HistogramData {
   /** The bounds are in rising order. */
   readonly bounds: readonly number[];
-  /** How many values were at most each bound. */
+  /** `buckets` says how many values were at most each bound. */
   readonly buckets: readonly number[];
   readonly count: number;
   readonly sum: number;

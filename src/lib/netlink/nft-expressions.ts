@@ -53,7 +53,7 @@ export const payload = (options: {
     writer.attributeU32be(4, options.length);
   });
 
-/** Where the header of a packet has its addresses. */
+/** `addressOffsets` says where the header of a packet has its addresses. */
 const addressOffsets = { IPv4: { source: 12, destination: 16 }, IPv6: { source: 8, destination: 24 } } as const;
 
 /** Says how many registers an address occupies. */
@@ -179,7 +179,7 @@ export const changeSet = (options: {
     if (options.timeoutMs !== undefined) writer.attributeU64be(6, BigInt(options.timeoutMs));
   });
 
-/** offset + a number in [0, modulus), uniformly random. In host order. */
+/** Yields `offset` plus a uniformly random number in [0, modulus), in host order. */
 export const randomNumber = (options: {
   readonly into: number;
   readonly modulus: number;

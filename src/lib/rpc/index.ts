@@ -10,7 +10,7 @@ export type Functions<T> = { readonly [Name in keyof T]: (...parameters: never[]
 export interface ChannelOptions {
   /** Sends a message to the other side, which passes it to `Channel.receive`. */
   readonly post: (message: unknown) => void;
-  /** What the other side may call. Calls begin in the order in which they were made. */
+  /** `functions` holds what the other side may call. Calls begin in the order in which they were made. */
   readonly functions?: object;
 }
 

@@ -49,7 +49,7 @@ interface Address {
   repeats: number;
 }
 
-/** How long a question may wait for its answer. */
+/** `answerMs` says how long a question may wait for its answer. */
 const answerMs = 50;
 /** A machine is silent after four questions without an answer (`address.ts`). */
 const questionMs = 250;

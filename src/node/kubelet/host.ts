@@ -98,7 +98,7 @@ export interface Machine {
   readonly architecture: string;
   readonly cpus: number;
   readonly memoryBytes: number;
-  /** What is set aside, for each size that the kernel has. */
+  /** `hugePages` holds what is set aside, for each size that the kernel has. */
   readonly hugePages: readonly HugePages[];
   /** The size of the file system that holds the kubelet's directory. */
   readonly diskBytes: number;

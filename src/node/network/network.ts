@@ -35,7 +35,7 @@ export interface PodNetworkOptions {
   readonly clusterCidr: string;
   /** The default is the MTU of the device with the default route, or 1500. */
   readonly mtu?: number;
-  /** What host ports cannot take: TCP ports of the node, and addresses of Services. */
+  /** `reserved` holds what host ports cannot take: TCP ports of the node, and addresses of Services. */
   readonly reserved?: { readonly ports: readonly number[]; readonly serviceCidr: string };
 }
 

@@ -33,7 +33,7 @@ export class AddressPool {
   /** The key is the first address. */
   readonly #byAddress = new Map<string, Reservation>();
   readonly #bySandbox = new Map<string, Reservation>();
-  /** Where the search for a free address begins: the number of pods' addresses before it. */
+  /** `#next` says where the search for a free address begins: the number of pods' addresses before it. */
   #next = 0;
 
   constructor(directory: string, ranges: readonly Cidr[]) {

@@ -28,7 +28,9 @@ export interface NetworkPoliciesOptions {
   readonly events: Pick<EventRecorder, "event">;
 }
 
-/** How long a new pod waits for rules that restrict it, and for rules of others that name it as a peer. */
+/**
+ * `waitMsMax` says how long a new pod waits for rules that restrict it, and for rules of others that name it as a peer.
+ */
 const waitMsMax = { selected: 10_000, other: 1_000 } as const;
 /** After this time without an answer, the policies are taken as they were last known. */
 const answerMsMax = 1_000;

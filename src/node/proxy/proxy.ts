@@ -69,7 +69,10 @@ export interface ProxyStats {
 
 const serviceIndex = "service";
 const zoneLabel = "topology.kubernetes.io/zone";
-/** How often to check that no other program has removed the rules (`nft flush ruleset`, a firewall's restart). */
+/**
+ * `verifyMs` says how often to check that no other program has removed the rules (`nft flush ruleset`, a firewall's
+ * restart).
+ */
 const verifyMs = 10_000;
 
 export function createProxy(options: ProxyOptions): Proxy {

@@ -19,7 +19,7 @@ export interface Runtime {
   /** Stops watching; containers keep running. */
   close(): Promise<void>;
   version(): Promise<RuntimeVersion>;
-  /** Why a runtime with a daemon cannot run pods now. `onChange` tells of changes, with an empty id. */
+  /** Says why a runtime with a daemon cannot run pods now. `onChange` tells of changes, with an empty id. */
   problem?(): string | undefined;
 
   /** Makes namespaces and network. Resolves with the sandbox id once its IP is known (`listSandboxes` shows it). */

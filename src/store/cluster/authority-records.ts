@@ -34,7 +34,7 @@ export interface Rotation {
   readonly startedMs: number;
   /** Begin of the step. */
   readonly stepMs: number;
-  /** How long both authorities are trusted after the new one signs. */
+  /** `overlapMs` says how long both authorities are trusted after the new one signs. */
   readonly overlapMs: number;
   /** The certificate is PEM. */
   readonly certificate: string;
@@ -61,7 +61,7 @@ export interface NodeCertificates {
   readonly node: string;
   readonly authorities: readonly KnownAuthority[];
   readonly certificates: readonly NodeCertificate[];
-  /** Why the last renewal failed. */
+  /** `problem` says why the last renewal failed. */
   readonly problem?: string;
 }
 

@@ -45,7 +45,7 @@ const transientErrors: ReadonlySet<StorageErrorType> = new Set([
 export class TermElection implements Election {
   readonly #world: Pick<World, "clock" | "log">;
   #participant: { readonly storage: Storage; readonly callbacks: LeaderCallbacks; readonly name: string } | undefined;
-  /** The term in which this member is the Raft leader; undefined: it is not. */
+  /** The term in which this member is the Raft leader. It is undefined while the member does not lead. */
   #term: number | undefined;
   #isElected = false;
   #cancelRetry: Cancel | undefined;
@@ -54,7 +54,10 @@ export class TermElection implements Election {
     this.#world = world;
   }
 
-  /** This member is the Raft leader of `term`; undefined: it is not the leader. May be called before `start`. */
+  /**
+   * Says that this member is the Raft leader of `term`, or with undefined that it does not lead. The call may come
+   * before `start`.
+   */
   setTerm(term: number | undefined): void {
     if (term === this.#term) return;
     this.#stopLeading();

@@ -43,8 +43,8 @@ export interface MembershipReconcilerOptions {
   readonly votersMax: number;
   readonly replaceAfterMs: number;
   /**
-   * `publish` is called with the servers that answer, this one included, whenever they change. In order of names. Calls
-   * do not overlap, and one that rejects is repeated.
+   * `publish` is called whenever the servers that answer change. It gets them in the order of names, this one included.
+   * Calls do not overlap, and one that rejects is repeated.
    */
   readonly publish: (servers: readonly NodeRecord[]) => Promise<void>;
 }

@@ -45,7 +45,7 @@ const responsePrefixEnd = "/kubun/probe/responses0";
 
 /** If the leader gets an answer within this time, the other servers are not asked. */
 const headStartMs = 200;
-/** Longer than `connect` takes. A server that needs longer is overloaded or cut off. */
+/** The timeout is longer than `connect` takes. A server that needs longer is overloaded or cut off. */
 const responseTimeoutMs = 2_000;
 const retryMs = 1_000;
 const rank: Readonly<Record<ProbeAnswer, number>> = { none: 0, refused: 1, accepted: 2 };

@@ -26,9 +26,9 @@ export interface TokenRecord {
   /** With 0, the token does not expire. */
   readonly expiresMs: number;
   readonly description?: string;
-  /** How many machines may join with it. By default, any number may. */
+  /** `usesMax` says how many machines may join with it. By default, any number may. */
   readonly usesMax?: number;
-  /** How many have joined. */
+  /** `uses` says how many have joined. */
   readonly uses?: number;
   readonly lastUse?: { readonly node: string; readonly atMs: number };
   /** The machines that have joined, if their number is limited. Each may repeat its request. */
@@ -63,7 +63,10 @@ export function parseToken(text: string): JoinToken | undefined {
   return prefix === scheme && isWhole && more.length === 0 ? { caHash, id, secret } : undefined;
 }
 
-/** Says why a token is refused; undefined: it is valid. An unknown id and a wrong secret get the same answer. */
+/**
+ * Says why a token is refused, or returns undefined if it is valid. An unknown id and a wrong secret get the same
+ * answer.
+ */
 export function tokenRefusal(
   record: TokenRecord | undefined,
   presented: { readonly secretSha256: string; readonly nowMs: number; readonly user: TokenUser },

@@ -4,7 +4,10 @@ import type { Namespace } from "../../types/core.v1.ts";
 import { described, type Finding, type RuleContext } from "../problem.ts";
 import type { ClusterState } from "../state.ts";
 
-/** How long an object may stay after its deletionTimestamp, which for pods lies at the end of the grace period. */
+/**
+ * `deletionMsMax` says how long an object may stay after its deletionTimestamp, which for pods lies at the end of the
+ * grace period.
+ */
 export const deletionMsMax = 120_000;
 
 export function* claimProblems({ persistentVolumeClaims = [] }: ClusterState, context: RuleContext): Iterable<Finding> {

@@ -17,7 +17,7 @@ import { ownPortsOf, ownServiceOf } from "./own-address.ts";
 import { type JudgedRules, judgeRules, type RouteKindName, type RuleRoute } from "./rules.ts";
 
 export interface GatewayPlan {
-  /** What the nodes listen on, by port. */
+  /** `ports` holds what the nodes listen on, by port. */
   readonly ports: ReadonlyMap<number, PlannedPort>;
   /** `owners` holds the hosts that Gateways have on the addresses of the nodes. */
   readonly owners: ReadonlyMap<string, HostOwner>;

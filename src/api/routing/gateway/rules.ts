@@ -23,7 +23,7 @@ export interface JudgedRules {
   readonly routes: readonly RuleRoute[];
   /** About the references to Services. */
   readonly resolved: Finding;
-  /** Why none of the rules can be used. */
+  /** `refusal` says why none of the rules can be used. */
   readonly refusal: Finding | undefined;
 }
 
@@ -129,7 +129,7 @@ function pathChange(modifier: PathModifier | undefined): PathChange | undefined 
   return { type: isFull ? "full" : "prefix", value };
 }
 
-/** The shorter one. Zero: no limit of the route. */
+/** Returns the shorter timeout. Zero means that the route has no limit. */
 function timeoutOf(...texts: readonly (string | undefined)[]): number | undefined {
   const given = texts.map((text) => parseDuration(text ?? "") ?? 0).filter((ms) => ms > 0);
   return given.length === 0 ? undefined : Math.min(...given);

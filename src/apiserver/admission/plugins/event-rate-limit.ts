@@ -22,7 +22,7 @@ interface Limit {
   /** New events per second. */
   readonly qps: number;
   readonly burst: number;
-  /** How many namespaces, users or sources are remembered. */
+  /** `cacheSize` says how many namespaces, users or sources are remembered. */
   readonly cacheSize?: number;
 }
 

@@ -17,7 +17,7 @@ interface ImagePolicy {
   readonly denyTTL: number;
   /** The pause after the first failed call, in milliseconds. */
   readonly retryBackoff: number;
-  /** What happens when the server does not answer. */
+  /** `defaultAllow` decides what happens when the server does not answer. */
   readonly defaultAllow: boolean;
 }
 

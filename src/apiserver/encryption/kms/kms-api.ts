@@ -50,5 +50,5 @@ export const EncryptedObject = message({
 });
 export type EncryptedObject = MessageOf<typeof EncryptedObject>;
 
-/** What the plugin decrypts: the key itself, or the seed of many keys. */
+/** `dekSourceTypes` says what the plugin decrypts: the key itself, or the seed of many keys. */
 export const dekSourceTypes = { key: 0, seed: 1 } as const;

@@ -14,7 +14,7 @@ export interface LifecycleRules {
   claim?(next: KubeObject, old: KubeObject | undefined, attempt: number): Promise<Claims>;
   /** Keys of all claims of the object. They are deleted with it. */
   claimsOf?(object: KubeObject): readonly string[];
-  /** Whether something other than metadata.finalizers keeps a deleted object. */
+  /** Returns whether something other than metadata.finalizers keeps a deleted object. */
   isHeld?(object: KubeObject): boolean;
   /** Changes the object together with its deletionTimestamp. */
   beforeDelete?(object: KubeObject, nowMs: number): void;

@@ -53,7 +53,7 @@ export const endpointSliceController = defineController({
       for (const key of affected.flatMap(selections.keysFor)) enqueue(key);
     });
 
-    /** What the last Event about topology hints has said, by the key of the Service. */
+    /** `hintsMessages` holds what the last Event about topology hints has said, by the key of the Service. */
     const hintsMessages = new Map<string, string>();
     const sizeChanges = watchChanges(nodes, (change, enqueue) => {
       if (hintsMessages.size === 0) return;

@@ -4,7 +4,7 @@ import type { HorizontalPodAutoscalerSpec, HPAScalingRules } from "#api/types/au
 
 /** What an autoscaler remembers. Times are monotonic. */
 export interface History {
-  /** What the metrics have asked for. */
+  /** `recommendations` holds what the metrics have asked for. */
   readonly recommendations: readonly Entry[];
   /** The changes that were made; negative for a scale-down. */
   readonly changes: readonly Entry[];

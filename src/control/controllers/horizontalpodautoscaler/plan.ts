@@ -24,9 +24,9 @@ export interface AutoscalerFacts extends Pick<Step, "history" | "atMs"> {
 export interface AutoscalerPlan {
   /** If `replicas` is absent, the metrics allow no decision. */
   readonly replicas?: number;
-  /** Why the replicas change, for the Event. */
+  /** `reason` says why the replicas change, for the Event. */
   readonly reason?: string;
-  /** What the metrics ask for, before stabilization and limits. */
+  /** `recommended` is what the metrics ask for, before stabilization and limits. */
   readonly recommended?: number;
   readonly metrics?: readonly MetricStatus[];
   readonly conditions: readonly Finding[];

@@ -43,7 +43,7 @@ export interface Workload {
   readonly wantedReplicas: number;
   readonly presentReplicas: number;
   readonly pods: readonly Pod[];
-  /** How far the ratio of value and target may be below and above 1 without a change. */
+  /** `tolerance` says how far the ratio of value and target may be below and above 1 without a change. */
   readonly tolerance: { readonly down: number; readonly up: number };
   readonly nowMs: number;
 }

@@ -30,7 +30,7 @@ import {
 const issuers: readonly Issuer[] = ["cluster", "acme"];
 const all = "all";
 const authorityName = "kubun-ingress-ca";
-/** How often the end of certificates is looked at. */
+/** `periodMs` says how often the end of certificates is looked at. */
 const periodMs = 3_600_000;
 /** This interval applies while an Ingress waits for a Secret of its user. */
 const soonMs = 10_000;

@@ -8,7 +8,7 @@ export interface HostCertificateIssuer {
   /** A new authority, to be kept in a Secret. PEM. */
   createAuthority(): Promise<CertificatePair>;
   sign(authority: CertificatePair, hosts: readonly string[]): Promise<IssuedCertificate>;
-  /** Returns what is wrong with a certificate for these hosts; undefined: nothing. */
+  /** Returns what is wrong with a certificate for these hosts, or undefined if nothing is. */
   problemOf(pair: CertificatePair, hosts: readonly string[]): string | undefined;
   /** The key of a new ACME account, as text. */
   createAccount(): Promise<string>;

@@ -17,7 +17,7 @@ export interface BalancerFacts {
 
 export interface PoolFacts {
   readonly ranges: readonly AddressRange[];
-  /** When the oldest pool was created, in RFC 3339. */
+  /** `since` says when the oldest pool was created, in RFC 3339. */
   readonly since: string;
 }
 
@@ -32,7 +32,7 @@ export interface Balance {
   readonly ingress: readonly LoadBalancerIngress[];
   /** The nodes that announce the address, if it is from a pool. */
   readonly announcers?: readonly string[];
-  /** Why addresses or ports are missing. */
+  /** `problem` says why addresses or ports are missing. */
   readonly problem?: string;
 }
 

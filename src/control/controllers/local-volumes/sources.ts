@@ -11,7 +11,7 @@ export interface Source {
   readonly sizeBytes: number;
 }
 
-/** Text: why the claim cannot get the data of its `dataSourceRef` now. */
+/** A string as the result says why the claim cannot get the data of its `dataSourceRef` now. */
 export async function findSource(client: Client, { metadata, spec }: PersistentVolumeClaim): Promise<Source | string> {
   const { apiGroup = "", kind, name, namespace } = spec!.dataSourceRef!;
   if (namespace && namespace !== metadata.namespace) return "a data source must be in the namespace of the claim";

@@ -6,7 +6,7 @@ import { controllerOf, fenceAfterMs } from "#api/index.ts";
 import type { Pod, Taint } from "#api/types/core.v1.ts";
 import { evictionTimeMs, unreachableTaint } from "./taints.ts";
 
-/** How much slower than ours the clock of the node may run. */
+/** `clockDriftMax` says how much slower than ours the clock of the node may run. */
 const clockDriftMax = 0.01;
 /** Time that a busy node needs to kill the containers after the fence. */
 const killMs = 2_000;

@@ -17,7 +17,7 @@ const defaultGraceMs = 50_000;
 interface Heartbeat {
   readonly lease: string;
   readonly status: string;
-  /** When a change of `lease` or `status` was last seen. */
+  /** `seenMs` says when a change of `lease` or `status` was last seen. */
   readonly seenMs: number;
   readonly isFirst: boolean;
 }

@@ -11,7 +11,7 @@ const periodMs = 1_000;
 
 interface Probed {
   readonly target: ProbeTarget;
-  /** When the last heartbeat was seen. */
+  /** `silentSinceMs` says when the last heartbeat was seen. */
   readonly silentSinceMs: number;
   answer: ProbeAnswer | undefined;
   /** The time at which a server last got an answer. At first it is the time of the last heartbeat. */

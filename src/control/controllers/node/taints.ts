@@ -62,7 +62,7 @@ function isSameTaint(a: Taint, b: Taint): boolean {
   return a.key === b.key && a.effect === b.effect;
 }
 
-/** When taints evict the pod, which can be in the past. Undefined for never. */
+/** Says when taints evict the pod, which can be in the past. Undefined for never. */
 export function evictionTimeMs(
   tolerations: readonly (Toleration | DeviceToleration)[] = [],
   taints: readonly (Taint | DeviceTaint)[],

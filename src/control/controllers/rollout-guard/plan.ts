@@ -10,7 +10,9 @@ export interface TrialFacts {
   /** The responses of the Deployment's Services since this step began, and in the last minutes. */
   readonly inStep: TrafficCounts;
   readonly recent: TrafficCounts;
-  /** How long all pods of this step have been available. The time is undefined while they are not. */
+  /**
+   * `availableForMs` says how long all pods of this step have been available. The time is undefined while they are not.
+   */
   readonly availableForMs: number | undefined;
 }
 

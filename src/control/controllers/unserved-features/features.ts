@@ -10,7 +10,7 @@ export interface UnservedFeature {
   readonly part: string | undefined;
   /** Returns whether the object asks for the feature, and no other program has taken care of it. */
   isWaiting(object: KubeObject): boolean;
-  /** What the user notices. */
+  /** `effect` says what the user notices. */
   readonly effect: string;
 }
 

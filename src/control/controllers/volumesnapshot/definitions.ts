@@ -5,7 +5,7 @@ import type { ControllerDescriptor } from "../controller.ts";
 import { createIfAbsent } from "../shared/writes.ts";
 import { defaultClassAnnotation } from "./plan.ts";
 
-/** Until new definitions are served. */
+/** New definitions are served after this time. */
 const definitionsMs = 200;
 
 /** `descriptor` opens no watches in a cluster whose administrator brings the snapshot controller, or wants none. */

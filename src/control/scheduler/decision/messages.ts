@@ -26,7 +26,7 @@ export function withNotes(message: string, notes: readonly string[]): string {
 
 export const insufficient = (resource: string): string => `Insufficient ${resource}`;
 
-/** Why InterPodAffinity refuses a node. */
+/** `affinityReasons` says why InterPodAffinity refuses a node. */
 export const affinityReasons = {
   affinity: "node(s) didn't match pod affinity rules",
   antiAffinity: "node(s) didn't match pod anti-affinity rules",

@@ -46,7 +46,7 @@ class AllocationError extends Error {
   override readonly name = "AllocationError";
 }
 
-/** One result for each claim, in the same order. Text: why the node has no devices for them. */
+/** Returns one result for each claim, in the same order, or a string that says why the node has no devices for them. */
 export function allocate(
   claims: readonly ResourceClaim[],
   node: Node,

@@ -5,7 +5,7 @@
 import { isConditionTrue } from "#api/index.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 
-/** Text: why the devices cannot become ready. */
+/** A string as the result says why the devices cannot become ready. */
 export function areDevicesReady({ status }: ResourceClaim): boolean | string {
   let isReady = true;
   for (const result of status?.allocation?.devices?.results ?? []) {

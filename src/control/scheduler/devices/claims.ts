@@ -62,7 +62,10 @@ function missingClass(requests: readonly DeviceRequest[], { deviceClass }: Devic
 
 export const elsewhere = "resourceclaim not available on the node";
 
-/** The allocation of each claim on a node; allocated claims keep theirs. Text: why the node does not fit. */
+/**
+ * Returns the allocation of each claim on a node; allocated claims keep theirs. A string says why the node does not
+ * fit.
+ */
 export type OnNode = (node: Node) => readonly AllocationResult[] | string;
 
 /** Prepares the search for many nodes. */

@@ -18,7 +18,7 @@ export interface PooledDevice {
   readonly location: DeviceLocation;
   /** Position within the pool. */
   readonly index: number;
-  /** What the device uses of the pool's counters. */
+  /** `consumes` holds what the device uses of the pool's counters. */
   readonly consumes: Amounts;
 }
 
@@ -38,7 +38,7 @@ export interface PoolAtNode {
 export class Pool {
   /** The form is `driver/pool`. */
   readonly id: string;
-  /** Why none of its devices can be allocated. */
+  /** `problem` says why none of its devices can be allocated. */
   readonly problem: "updating" | "invalid" | undefined;
   readonly devices: readonly PooledDevice[];
   readonly counters: Amounts;

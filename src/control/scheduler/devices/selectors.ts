@@ -19,10 +19,10 @@ const results = new WeakMap<
   { readonly value: StructValue; readonly byExpression: Map<string, SelectorResult> }
 >();
 
-/** Text: why the expression cannot be evaluated. */
+/** A string says why the expression cannot be evaluated. */
 type SelectorResult = boolean | string;
 
-/** Returns whether all selectors match the device. Text: which selector failed, and why. */
+/** Returns whether all selectors match the device, or a string that says which selector failed, and why. */
 export function select(selectors: readonly DeviceSelector[] = [], device: PooledDevice): SelectorResult {
   for (const [index, { cel }] of selectors.entries()) {
     const result = resultOn(cel?.expression ?? "", device);

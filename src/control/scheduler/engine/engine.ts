@@ -81,7 +81,7 @@ export class Engine {
   readonly #context: ConstructorParameters<typeof PreparedFilters>[2];
   readonly #feasible = new FeasibleNodes();
   #statusBySlot = new Int32Array(0);
-  /** Where `#findEnough` begins. */
+  /** `#searchFrom` says where `#findEnough` begins. */
   #searchFrom = 0;
   /** The latest refusal of each template. Until the cluster changes it holds for all pods of the template. */
   readonly #refusals = new WeakMap<PodTemplate, { readonly version: number; readonly refusal: Decision }>();

@@ -21,7 +21,7 @@ export interface NodeExplanation {
 export interface FilterFailure {
   readonly plugin: PluginName;
   readonly reason: string;
-  /** What exactly is missing, if known. */
+  /** `detail` says what exactly is missing, if known. */
   readonly detail?: string;
 }
 

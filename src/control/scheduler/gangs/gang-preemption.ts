@@ -19,7 +19,7 @@ export function preemptForGang(
   }: {
     /** Members without a node, in the order in which they are tried. */
     readonly members: readonly PodInfo[];
-    /** How many of them must find a node. */
+    /** `needed` says how many of them must find a node. */
     readonly needed: number;
   },
   context: {

@@ -20,7 +20,7 @@ export interface PreemptOptions {
   readonly seed: number;
 }
 
-/** Text: why preemption does not help. */
+/** A string as the result says why preemption does not help. */
 export function preempt(pod: PodInfo, snapshot: Snapshot, options: PreemptOptions): Preemption | string {
   const { refusals, nominated, seed } = options;
   const isResolvable = refusals.find((each) => each.nodeName === nominated?.name)?.isResolvable;

@@ -4,7 +4,7 @@ import uPlot from "uplot";
 import { styleToken, isDark } from "../state/preferences.ts";
 
 export interface ChartProps {
-  /** What a screen reader says instead. */
+  /** `description` is what a screen reader says instead. */
   readonly description: string;
   readonly timesMs: readonly number[];
   readonly values: readonly number[];

@@ -12,7 +12,7 @@ const Chart = lazy(async () => (await import("./chart.tsx")).Chart);
 interface UsageProps {
   readonly subject: Subject;
   readonly measurements: Measurements;
-  /** What the usage is compared with, such as the capacity. */
+  /** `bound` holds what the usage is compared with, such as the capacity. */
   readonly bound?: Amounts;
   readonly describeBound?: (amount: string) => string;
 }

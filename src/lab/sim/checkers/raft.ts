@@ -9,7 +9,7 @@ export class RaftChecker {
   readonly #leaders = new Map<number, MemberId>();
   /** The vote of a member in a term. Kept over restarts. */
   readonly #votes = new Map<string, MemberId>();
-  /** What a member has acknowledged as durable. Kept over restarts. */
+  /** `#promises` holds what a member has acknowledged as durable. Kept over restarts. */
   readonly #promises = new Map<MemberId, { term: number; ackTerm: number; ackIndex: number }>();
   readonly #forgetful = new Set<MemberId>();
   readonly #entries = new Map<number, CommittedEntry>();

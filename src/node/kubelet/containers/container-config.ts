@@ -127,7 +127,7 @@ export interface ContainerConfigInput {
   readonly mounts: readonly Mount[];
   readonly imageMounts: readonly ImageMount[];
   readonly targetContainerId: string | undefined;
-  /** What the devices of the container need, except their mounts, which `mounts` contains. */
+  /** `injection` holds what the devices of the container need, except their mounts, which `mounts` contains. */
   readonly injection: Omit<DeviceInjection, "mounts">;
   readonly machine: Pick<Machine, "memoryBytes" | "hugePages">;
   readonly seccomp: NodeSeccomp;

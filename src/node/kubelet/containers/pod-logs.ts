@@ -9,7 +9,7 @@ import type { KubeletHost } from "../host.ts";
 import { podLogDirectory } from "./container-config.ts";
 
 export interface PodLogs {
-  /** How long the logs of a removed pod stay, so that collectors can read the last lines. */
+  /** `keptMs` says how long the logs of a removed pod stay, so that collectors can read the last lines. */
   readonly keptMs: number;
   /** Makes the link to the log of a container that has started. */
   link(pod: Pod, container: Container, of: Pick<ContainerStatus, "id" | "attempt">): Promise<void>;

@@ -12,7 +12,7 @@ export interface ClaimRecord {
   readonly uid: string;
   /** Uids of the pods that use the claim. */
   readonly pods: readonly string[];
-  /** The prepared devices by driver. Null: the driver was asked, or will be, and has not answered. */
+  /** The prepared devices by driver. The value is null if the driver was asked, or will be, and has not answered. */
   readonly drivers: Readonly<Record<string, readonly PreparedDevice[] | null>>;
 }
 

@@ -19,7 +19,7 @@ export interface PressurePolicy {
 export interface Pressure {
   /** Thresholds below which the supply is, and since when. */
   readonly since: ReadonlyMap<Threshold, number>;
-  /** When each condition was last observed. */
+  /** `observedAtMs` says when each condition was last observed. */
   readonly observedAtMs: ReadonlyMap<PressureCondition, number>;
   readonly conditions: ReadonlySet<PressureCondition>;
   /** The grace period of these thresholds is over. The most urgent is first. */
@@ -53,7 +53,7 @@ export function nextPressure(
   };
 }
 
-/** After something was reclaimed: whether the node has enough again, minimum reclaims included. */
+/** Returns whether the node has enough again after something was reclaimed, minimum reclaims included. */
 export const isRelieved = ({ thresholds }: PressurePolicy, supplies: Supplies): boolean =>
   !thresholds.some((each) => isShort(each, supplies, "withReclaim"));
 

@@ -16,9 +16,9 @@ export type ThresholdValue =
 export interface Threshold {
   readonly signal: EvictionSignal;
   readonly value: ThresholdValue;
-  /** How long less must be available before pods are evicted. 0 for hard thresholds. */
+  /** `gracePeriodMs` says how long less must be available before pods are evicted. 0 for hard thresholds. */
   readonly gracePeriodMs: number;
-  /** How much more than the threshold must be available before the shortage is over. */
+  /** `minimumReclaim` says how much more than the threshold must be available before the shortage is over. */
   readonly minimumReclaim?: ThresholdValue;
 }
 

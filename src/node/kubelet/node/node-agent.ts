@@ -26,7 +26,7 @@ export class NodeAgent {
   #isStopped = false;
   #isRefreshing = false;
   #isRefreshWanted = false;
-  /** When the last heartbeat that was taken had been sent. */
+  /** `#heartbeatMs` says when the last heartbeat that was taken had been sent. */
   #heartbeatMs = Number.POSITIVE_INFINITY;
 
   constructor(options: NodeAgentOptions) {

@@ -21,7 +21,7 @@ export interface FencesOptions {
 
 export class Fences {
   readonly #options: FencesOptions;
-  /** When the last heartbeat that was taken had been sent. */
+  /** `#heartbeatMs` says when the last heartbeat that was taken had been sent. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
   /** `#ends` maps a sandbox id to a time before which its fence cannot have ended. */
   readonly #ends = new Map<string, number>();

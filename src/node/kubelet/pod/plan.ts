@@ -51,7 +51,7 @@ export interface PodView {
   /** Keys of actions that are under way. */
   readonly busy: ReadonlySet<string>;
   readonly volumes: VolumesState;
-  /** When a sandbox that could not be created is tried again. */
+  /** `sandboxRetryAtMs` says when a sandbox that could not be created is tried again. */
   readonly sandboxRetryAtMs: number;
   /** The longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
@@ -77,7 +77,7 @@ export type VolumesState =
       readonly type: "mounted";
       /** A source changed after the content was written. */
       readonly isStale: boolean;
-      /** When the content must be renewed even if no source changes. */
+      /** `refreshAtMs` says when the content must be renewed even if no source changes. */
       readonly refreshAtMs?: number;
     }
   | { readonly type: "failed"; readonly retryAtMs: number };
@@ -138,7 +138,7 @@ export interface PodPlan {
   readonly actions: readonly PodAction[];
   /** The pod is planned again at this time if nothing changes until then. */
   readonly wakeAtMs?: number;
-  /** Why containers are held back, by container name. */
+  /** `waiting` says why containers are held back, by container name. */
   readonly waiting: ReadonlyMap<string, { readonly reason: string; readonly message: string }>;
   /** Ended instances whose restart delay is not over. */
   readonly delayed: readonly ContainerStatus[];

@@ -171,7 +171,10 @@ export class PodWorker {
   /** Resolves when containers, sandbox and volumes are down for good. */
   readonly down = this.#down.promise;
 
-  /** Whether the pod occupies room on the node. A pod that is over or gone, or that the kubelet failed, does not. */
+  /**
+   * Returns whether the pod occupies room on the node. A pod that is over or gone, or that the kubelet failed, does
+   * not.
+   */
   get isCounted(): boolean {
     return this.#hasObject && !this.#failure && !isTerminalPhase(this.#pod.status?.phase);
   }
@@ -188,7 +191,7 @@ export class PodWorker {
     this.wake();
   }
 
-  /** Whether the pod waits for other pods to make room for its new sizes. */
+  /** Returns whether the pod waits for other pods to make room for its new sizes. */
   get isDeferred(): boolean {
     return this.#resize.isDeferred && this.isActive;
   }
@@ -208,7 +211,7 @@ export class PodWorker {
     this.wake();
   }
 
-  /** Whether its containers run or may start. */
+  /** Returns whether its containers run or may start. */
   get isActive(): boolean {
     return this.isCounted && !this.#termination;
   }

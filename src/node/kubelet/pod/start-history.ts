@@ -6,7 +6,7 @@ export interface StartFailure {
   readonly reason: string;
   readonly message: string;
   readonly retryAtMs: number;
-  /** What failed: the pull of the image, the configuration, the creation of the container, or its start. */
+  /** `step` says what failed: the pull of the image, the configuration, the creation of the container, or its start. */
   readonly step: "pull" | "configure" | "create" | "start";
 }
 

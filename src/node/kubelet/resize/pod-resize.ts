@@ -60,7 +60,7 @@ export const notResized: ResizeView = { restarts: new Set(), inForce: new Map() 
 /** The content of the file. */
 export interface SavedSizes {
   readonly allocated: PodSizes;
-  /** What is in force, by id, where it differs from the annotation. */
+  /** `sandboxes` holds what is in force, by id, where it differs from the annotation. */
   readonly sandboxes: Record<string, CgroupResources>;
   readonly containers: Record<string, ContainerSize>;
 }

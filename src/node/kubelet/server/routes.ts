@@ -202,7 +202,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
       const response = await app.fetch(request, { peer, upgrade });
       if (upgrade.session) return upgrade.session;
       if (!response.ok) return response;
-      // The body may never end, as that of a followed log.
+      // The body may never end, for example that of a followed log.
       await response.body?.cancel();
       return textResponse(400, "this path does not serve upgraded connections");
     },

@@ -53,7 +53,7 @@ export interface Disk {
 
 export interface LocalState {
   readonly isNew: boolean;
-  /** Why the size is not enforced. Absent if it is. */
+  /** `unlimited` says why the size is not enforced. Absent if it is. */
   readonly unlimited?: string;
 }
 

@@ -15,7 +15,7 @@ export interface VolumePlugin {
 export interface VolumeRequest {
   readonly pod: Pod;
   readonly volume: Volume;
-  /** What the claim of the volume is bound to. Undefined for an inline volume. */
+  /** `persistent` is what the claim of the volume is bound to. Undefined for an inline volume. */
   readonly persistent: PersistentVolume | undefined;
   /** The pod wants to read only. */
   readonly readOnly: boolean;

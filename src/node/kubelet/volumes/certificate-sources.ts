@@ -30,9 +30,9 @@ export interface Credential {
 interface Slot {
   credential?: Credential;
   request?: { readonly key: string; readonly objectKey: string };
-  /** Why there is no newer credential. */
+  /** `problem` says why there is no newer credential. */
   problem: string;
-  /** When the next request is made. */
+  /** `dueAtMs` says when the next request is made. */
   dueAtMs: number;
 }
 

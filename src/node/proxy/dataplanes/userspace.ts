@@ -19,7 +19,7 @@ export interface UserspaceOptions {
   readonly hostname?: string;
 }
 
-/** How many endpoints to try for one connection before giving up on it. */
+/** `connectAttemptsMax` says how many endpoints to try for one connection before giving up on it. */
 const connectAttemptsMax = 3;
 /** A UDP flow ends when both sides have been silent for this long. */
 const udpIdleMs = 60_000;

@@ -51,12 +51,15 @@ export interface CriRuntimeOptions {
   readonly directory: string;
   readonly socketPath: string;
   readonly network: PodNetwork;
-  /** How to run this program again; the CNI plugin does. */
+  /** `agentCommand` says how to run this program again; the CNI plugin does. */
   readonly agentCommand: readonly string[];
   /** A container's log is rotated when it has this size. */
   readonly logSizeMax: number;
   readonly logFilesMax: number;
-  /** How often logs are measured and the pod network is repaired. The default is 10 s, as upstream. */
+  /**
+   * `upkeepPeriodMs` says how often logs are measured and the pod network is repaired. The default is 10 s, as
+   * upstream.
+   */
   readonly upkeepPeriodMs?: number;
   /** See CriStateOptions. */
   readonly listPeriodMs?: number;

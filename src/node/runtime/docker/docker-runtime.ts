@@ -72,7 +72,7 @@ class DockerRuntime implements Runtime {
   readonly #usage: ProcessUsage;
   #client: Promise<Docker> | undefined;
   #daemon: DaemonFacts = { hasCgroupPaths: false };
-  /** Where the daemon keeps images, if it runs on this machine. */
+  /** `#imageDirectory` says where the daemon keeps images, if it runs on this machine. */
   #imageDirectory: string | undefined;
   /** If `#cgroups` is absent, pods have no control groups of their own. */
   #cgroups: CgroupLayout | undefined;

@@ -48,7 +48,7 @@ export type Capability = (typeof names)[number];
 
 export const capabilityNames: readonly Capability[] = names;
 
-/** What an unprivileged container has when its pod says nothing: the set all CRI runtimes agree on. */
+/** `defaults` holds what an unprivileged container has when its pod says nothing: the set all CRI runtimes agree on. */
 const defaults: readonly Capability[] = [
   "CHOWN",
   "DAC_OVERRIDE",

@@ -83,7 +83,10 @@ export interface ContainerPlan extends ProcessPlan {
   readonly mounts: readonly BindMount[];
   readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
   readonly rootChanges?: RootChanges | undefined;
-  /** Where the links of the image lead the working directory. The field is absent if there is no link on the way. */
+  /**
+   * `workingDirectoryTarget` says where the links of the image lead the working directory. The field is absent if there
+   * is no link on the way.
+   */
   readonly workingDirectoryTarget?: string;
   /** The container may use device nodes that it makes in /dev, as far as its control group allows. */
   readonly mayMakeDevices?: boolean;
@@ -93,7 +96,10 @@ export interface ContainerPlan extends ProcessPlan {
   /** Besides the standard ones. */
   readonly devices: readonly DeviceNode[];
   readonly cgroups: CgroupLayout | undefined;
-  /** Where the child reports that its mounts are complete and then waits, so that hooks can prepare its files. */
+  /**
+   * `gate` says where the child reports that its mounts are complete and then waits, so that hooks can prepare its
+   * files.
+   */
   readonly gate?: readonly [ready: number, go: number] | undefined;
   /** If `users` is absent, the container has the users of the host. */
   readonly users?: ContainerUsers | undefined;

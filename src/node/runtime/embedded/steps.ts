@@ -139,7 +139,7 @@ export function enterPidNamespace(namespace: number | undefined): Step[] {
   return namespace === undefined ? [] : [step("setns", "enter pid namespace", [namespace, CLONE.NEWPID])];
 }
 
-/** What the shim writes to the pipe of `waitAt`: a path that exists. */
+/** `goAhead` is what the shim writes to the pipe of `waitAt`: a path that exists. */
 export const goAhead = "/";
 
 /** Waits for `goAhead` on a pipe. Fails when the shim ends before it has written. */

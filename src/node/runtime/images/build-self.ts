@@ -5,7 +5,7 @@ import { RuntimeError } from "../types.ts";
 import { readElfDependencies } from "./elf.ts";
 import { fileEntry, type NewEntry, writeTar } from "#lib/tar/index.ts";
 
-/** Where the dynamic linkers of common distributions look. */
+/** `libraryDirectories` says where the dynamic linkers of common distributions look. */
 const libraryDirectories = [
   "/lib/x86_64-linux-gnu",
   "/usr/lib/x86_64-linux-gnu",

@@ -53,7 +53,7 @@ export interface LoadOptions {
 
 export interface ImportOptions {
   readonly reference: string;
-  /** How to run the image. */
+  /** `config` says how to run the image. */
   readonly config?: RunConfig;
   /** The message goes into the history of the image. */
   readonly message?: string;

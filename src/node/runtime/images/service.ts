@@ -32,7 +32,7 @@ export interface EmbeddedImagesOptions {
   readonly layersInUse: () => ReadonlySet<number>;
   /** `registries` is called for each pull. The default is no mirrors and no settings. */
   readonly registries?: (() => Registries) | undefined;
-  /** How slow a registry may be. */
+  /** `pace` says how slow a registry may be. */
   readonly pace?: Pace;
 }
 

@@ -8,7 +8,7 @@ export interface SimulatedRuntimeOptions {
   readonly script?: (container: ContainerConfig, sandbox: SandboxConfig) => ContainerScript;
   /** `sandboxScript` is called once for each sandbox. */
   readonly sandboxScript?: (sandbox: SandboxConfig) => { readonly delayMs?: number; readonly error?: string };
-  /** What `pull` finds. By default, every reference exists. */
+  /** `registry` decides what `pull` finds. By default, every reference exists. */
   readonly registry?: (reference: string, auth: string | undefined) => PullScript;
   /** Images that are present from the start. */
   readonly images?: readonly string[];
@@ -41,7 +41,7 @@ export interface ExecAnswer {
   readonly exitCode: number;
   readonly stdout?: string;
   readonly stderr?: string;
-  /** How long the process runs. */
+  /** `delayMs` says how long the process runs. */
   readonly delayMs?: number;
 }
 

@@ -42,9 +42,9 @@ export interface SimulatedRuntime extends Runtime {
    * used.
    */
   setAvailable(signal: EvictionSignal, part: number): void;
-  /** What the container uses from now on. By default nothing. */
+  /** Sets what the container uses from now on. By default it uses nothing. */
   setUsage(containerId: string, usage: SimulatedUse): void;
-  /** How often each method was called: tests check that the kubelet does nothing needlessly. */
+  /** `calls` says how often each method was called: tests check that the kubelet does nothing needlessly. */
   readonly calls: Readonly<Record<string, number>>;
 }
 

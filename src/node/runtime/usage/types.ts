@@ -8,7 +8,7 @@ export interface ResourceUsage {
   readonly disks: readonly DiskUsage[];
   readonly processes: number;
   readonly threads: number;
-  /** How long processes have waited for a resource. Absent without PSI. */
+  /** `pressure` says how long processes have waited for a resource. Absent without PSI. */
   readonly pressure?: Readonly<Record<"cpu" | "memory" | "io", Pressure>>;
 }
 
@@ -33,7 +33,7 @@ export interface MemoryUsage {
   readonly swapBytes: number | undefined;
   readonly pageFaults: number;
   readonly majorPageFaults: number;
-  /** How often the limit was reached. */
+  /** `limitHits` says how often the limit was reached. */
   readonly limitHits: number;
   readonly outOfMemoryKills: number;
 }

@@ -81,7 +81,7 @@ export class Archive {
   readonly #db: Database;
   readonly #cluster: string;
   readonly #limits: ArchiveLimits;
-  /** `maintain` has cleaned up the keys up to this one; undefined: all keys. */
+  /** `maintain` has cleaned up the keys up to this one. Undefined stands for all keys. */
   #sweptKey: number | undefined = 0;
 
   /** `path` may be `:memory:`. A file of another cluster or of another format is emptied. Throws for a damaged file. */
@@ -312,7 +312,7 @@ export class Archive {
 
   // --- Deleting old versions
 
-  /** The oldest revision to keep; undefined: nothing has to be deleted. */
+  /** Returns the oldest revision to keep, or undefined if nothing has to be deleted. */
   #oldestToKeep(nowMs: number): number | undefined {
     const { oldest, newest } = this;
     if (!oldest || !newest) return undefined;

@@ -4,15 +4,15 @@ export const tickMs = 100;
 export const electionTicks = 10;
 export const heartbeatTicks = 1;
 /**
- * How long a voter whose disk may have lost confirmed writes waits for answers of all other voters. It is longer than
- * machines of one kind take to start one after the other.
+ * `recoveryTicks` says how long a voter whose disk may have lost confirmed writes waits for answers of all other
+ * voters. It is longer than machines of one kind take to start one after the other.
  */
 export const recoveryTicks = 100;
-/** How long a proposal or a read waits for a leader or a quorum. */
+/** `requestTimeoutTicks` says how long a proposal or a read waits for a leader or a quorum. */
 export const requestTimeoutTicks = 70;
 /** A request to the leader that got no answer for this long is sent again. */
 export const resendTicks = 10;
-/** How long closing waits for a leadership transfer. */
+/** `transferTimeoutMs` says how long closing waits for a leadership transfer. */
 export const transferTimeoutMs = 1_500;
 /** Pause between attempts to find space on a full disk. */
 export const spaceRetryMs = 1_000;

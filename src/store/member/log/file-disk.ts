@@ -13,7 +13,7 @@ const quickSyncMaxMs = 1;
 export interface FileDiskOptions {
   /**
    * Syncs on this thread while the disk is fast, because switching to another thread and back takes longer than the
-   * sync. For a thread that has no other work meanwhile.
+   * sync. The option suits a thread that has no other work meanwhile.
    */
   readonly syncsInline?: boolean;
 }

@@ -12,11 +12,11 @@ import type { TCPSocketListener } from "bun";
 import { assert, type ListenAddress, reopenListener, tlsCiphers } from "#lib/base/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { MemberId } from "#store/raft/index.ts";
-import { PeerLink, peerSocketHandler } from "./peer-link.ts";
-import type { PeerLinkOptions, PeerTls } from "./peer-link.ts";
+import { PeerConnection, peerSocketHandler } from "./peer-connection.ts";
+import type { PeerConnectionOptions, PeerTls } from "./peer-connection.ts";
 import type { PeerFrameKind } from "./peer-frame.ts";
 import type { PeerHandler, PeerTransport } from "./peer-transport.ts";
-import { IncomingSnapshot, OutgoingSnapshot } from "./snapshot-link.ts";
+import { IncomingSnapshot, OutgoingSnapshot } from "./snapshot-transfer.ts";
 
 export interface TlsPeersOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -35,7 +35,7 @@ export interface TlsPeers extends PeerTransport {
 
 /** Limit of the bytes that wait for one peer; one message more may exceed it. Raft has as much on its way at most. */
 const queueMaxBytes = 16 * 1024 * 1024;
-/** Interval of `PeerLink.beat`. */
+/** Interval of `PeerConnection.beat`. */
 const beatMs = 1_000;
 const retryMinMs = 50;
 const retryMaxMs = 1_000;
@@ -50,7 +50,7 @@ export function createPeerTransport(options: TlsPeersOptions): TlsPeers {
 interface Peer {
   readonly member: MemberId;
   readonly address: string;
-  link: PeerLink;
+  connection: PeerConnection;
   /** Failed attempts since the last success. */
   failures: number;
   /** Reason of the last failure; undefined after a success. */
@@ -62,15 +62,15 @@ class Transport implements TlsPeers {
   readonly port: number;
   readonly #options: TlsPeersOptions;
   #tls: PeerTls;
-  #listener: TCPSocketListener<PeerLink>;
+  #listener: TCPSocketListener<PeerConnection>;
   #handler: PeerHandler | undefined;
   readonly #peers = new Map<MemberId, Peer>();
   /** The newest open connection that each member opened. */
-  readonly #incoming = new Map<MemberId, PeerLink>();
-  readonly #links = new Set<PeerLink>();
+  readonly #incoming = new Map<MemberId, PeerConnection>();
+  readonly #connections = new Set<PeerConnection>();
   #acceptedCount = 0;
-  readonly #outgoingSnapshots = new Map<PeerLink, OutgoingSnapshot>();
-  readonly #incomingSnapshots = new Map<PeerLink, IncomingSnapshot>();
+  readonly #outgoingSnapshots = new Map<PeerConnection, OutgoingSnapshot>();
+  readonly #incomingSnapshots = new Map<PeerConnection, IncomingSnapshot>();
   #cancelBeat: Cancel | undefined;
   #isClosed = false;
 
@@ -105,18 +105,18 @@ class Transport implements TlsPeers {
   }
 
   send(to: MemberId, message: Uint8Array): void {
-    const link = this.#linkTo(to);
-    if (link === undefined || link.queuedBytes >= queueMaxBytes) return;
-    link.send("message", message);
+    const connection = this.#connectionTo(to);
+    if (connection === undefined || connection.queuedBytes >= queueMaxBytes) return;
+    connection.send("message", message);
   }
 
   sendSnapshot(to: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const address = this.#peers.get(to)?.address;
     if (address === undefined || this.#isClosed)
       return Promise.reject(new Error(`the address of member ${to} is not known`));
-    const link = this.#dial(to, address, "snapshot");
-    const snapshot = new OutgoingSnapshot(link, chunks);
-    this.#outgoingSnapshots.set(link, snapshot);
+    const connection = this.#dial(to, address, "snapshot");
+    const snapshot = new OutgoingSnapshot(connection, chunks);
+    this.#outgoingSnapshots.set(connection, snapshot);
     return snapshot.done;
   }
 
@@ -126,19 +126,19 @@ class Transport implements TlsPeers {
     this.#listener.stop();
     for (const peer of this.#peers.values()) peer.cancelRetry?.();
     this.#peers.clear();
-    const links = [...this.#links];
-    for (const link of links) link.end();
-    await Promise.all(links.map(({ gone }) => gone));
+    const connections = [...this.#connections];
+    for (const connection of connections) connection.end();
+    await Promise.all(connections.map(({ gone }) => gone));
   }
 
-  #linkTo(member: MemberId): PeerLink | undefined {
-    const dialled = this.#peers.get(member)?.link;
+  #connectionTo(member: MemberId): PeerConnection | undefined {
+    const dialled = this.#peers.get(member)?.connection;
     return dialled?.isOpen === true ? dialled : this.#incoming.get(member);
   }
 
   #beat(): void {
     this.#cancelBeat = this.#options.world.clock.after(beatMs, () => {
-      for (const link of this.#links) link.beat();
+      for (const connection of this.#connections) connection.beat();
       this.#beat();
     });
   }
@@ -149,7 +149,7 @@ class Transport implements TlsPeers {
     return {
       member,
       address,
-      link: this.#dial(member, address, "messages"),
+      connection: this.#dial(member, address, "messages"),
       failures: 0,
       reason: undefined,
       cancelRetry: undefined,
@@ -159,34 +159,38 @@ class Transport implements TlsPeers {
   #removePeer(peer: Peer): void {
     this.#peers.delete(peer.member);
     peer.cancelRetry?.();
-    peer.link.end();
+    peer.connection.end();
   }
 
-  #dial(member: MemberId, address: string, purpose: "messages" | "snapshot"): PeerLink {
-    const link = PeerLink.dial(address, this.#tls, { ...this.#linkOptions(), expected: member, purpose });
-    this.#links.add(link);
-    return link;
+  #dial(member: MemberId, address: string, purpose: "messages" | "snapshot"): PeerConnection {
+    const connection = PeerConnection.dial(address, this.#tls, {
+      ...this.#connectionOptions(),
+      expected: member,
+      purpose,
+    });
+    this.#connections.add(connection);
+    return connection;
   }
 
   #retry(peer: Peer): void {
     const pauseMs =
       Math.min(retryMaxMs, retryMinMs * 2 ** peer.failures++) * (0.5 + this.#options.world.random.float() / 2);
     peer.cancelRetry = this.#options.world.clock.after(pauseMs, () => {
-      peer.link = this.#dial(peer.member, peer.address, "messages");
+      peer.connection = this.#dial(peer.member, peer.address, "messages");
     });
   }
 
   // --- Connections from others
 
-  #listen(address: ListenAddress): TCPSocketListener<PeerLink> {
+  #listen(address: ListenAddress): TCPSocketListener<PeerConnection> {
     const { ca, cert, key } = this.#tls;
-    return Bun.listen<PeerLink>({
+    return Bun.listen<PeerConnection>({
       ...address,
       tls: { ca, cert, key, ciphers: tlsCiphers, requestCert: true, rejectUnauthorized: false },
       socket: {
         ...peerSocketHandler,
         open: (socket) => {
-          socket.data = new PeerLink({ ...this.#linkOptions(), expected: undefined, purpose: undefined });
+          socket.data = new PeerConnection({ ...this.#connectionOptions(), expected: undefined, purpose: undefined });
           this.#accept(socket.data);
           socket.data.opened(socket);
         },
@@ -194,69 +198,69 @@ class Transport implements TlsPeers {
     });
   }
 
-  #accept(link: PeerLink): void {
-    this.#links.add(link);
+  #accept(connection: PeerConnection): void {
+    this.#connections.add(connection);
     this.#acceptedCount++;
-    void link.gone.then(() => this.#acceptedCount--);
-    if (this.#handler === undefined) link.fail("the member has not started yet");
-    else if (this.#acceptedCount > incomingMax) link.fail("there are too many connections");
+    void connection.gone.then(() => this.#acceptedCount--);
+    if (this.#handler === undefined) connection.fail("the member has not started yet");
+    else if (this.#acceptedCount > incomingMax) connection.fail("there are too many connections");
   }
 
   // --- Connections of both kinds
 
-  #linkOptions(): Omit<PeerLinkOptions, "expected" | "purpose"> {
+  #connectionOptions(): Omit<PeerConnectionOptions, "expected" | "purpose"> {
     const { world, clusterId, memberId } = this.#options;
     return {
       world,
       clusterId,
       memberId,
-      onOpen: (link) => this.#opened(link),
-      onFrame: (link, kind, payload) => this.#take(link, kind, payload),
-      onClosed: (link, reason) => this.#closed(link, reason),
+      onOpen: (connection) => this.#opened(connection),
+      onFrame: (connection, kind, payload) => this.#take(connection, kind, payload),
+      onClosed: (connection, reason) => this.#closed(connection, reason),
     };
   }
 
-  #opened(link: PeerLink): void {
-    const { member } = link;
-    const outgoing = this.#outgoingSnapshots.get(link);
+  #opened(connection: PeerConnection): void {
+    const { member } = connection;
+    const outgoing = this.#outgoingSnapshots.get(connection);
     if (outgoing !== undefined) return outgoing.opened();
     const peer = this.#peers.get(member);
-    if (peer?.link === link) {
+    if (peer?.connection === connection) {
       peer.failures = 0;
       peer.reason = undefined;
       this.#options.world.log.debug("connected to a member", { member, address: peer.address });
-    } else if (link.purpose === "messages") {
+    } else if (connection.purpose === "messages") {
       const older = this.#incoming.get(member);
-      this.#incoming.set(member, link);
+      this.#incoming.set(member, connection);
       older?.fail("the same member has connected anew");
     } else {
       for (const other of this.#incomingSnapshots.keys()) {
         if (other.member === member) other.fail("the same member sends a newer snapshot");
       }
-      const incoming = new IncomingSnapshot(link, (chunks) => this.#handler!.onSnapshot(member, chunks));
-      this.#incomingSnapshots.set(link, incoming);
+      const incoming = new IncomingSnapshot(connection, (chunks) => this.#handler!.onSnapshot(member, chunks));
+      this.#incomingSnapshots.set(connection, incoming);
     }
   }
 
-  #take(link: PeerLink, kind: PeerFrameKind, payload: Uint8Array): void {
-    if (link.purpose === "snapshot") {
-      this.#outgoingSnapshots.get(link)?.take(kind, payload);
-      this.#incomingSnapshots.get(link)?.take(kind, payload);
+  #take(connection: PeerConnection, kind: PeerFrameKind, payload: Uint8Array): void {
+    if (connection.purpose === "snapshot") {
+      this.#outgoingSnapshots.get(connection)?.take(kind, payload);
+      this.#incomingSnapshots.get(connection)?.take(kind, payload);
     } else if (kind === "message") {
-      this.#handler!.onMessage(link.member, payload);
+      this.#handler!.onMessage(connection.member, payload);
     }
   }
 
-  #closed(link: PeerLink, reason: string): void {
-    this.#links.delete(link);
-    this.#outgoingSnapshots.get(link)?.closed(reason);
-    this.#outgoingSnapshots.delete(link);
-    this.#incomingSnapshots.get(link)?.closed(reason);
-    this.#incomingSnapshots.delete(link);
-    const isLatest = this.#incoming.get(link.member) === link;
-    if (isLatest) this.#incoming.delete(link.member);
+  #closed(connection: PeerConnection, reason: string): void {
+    this.#connections.delete(connection);
+    this.#outgoingSnapshots.get(connection)?.closed(reason);
+    this.#outgoingSnapshots.delete(connection);
+    this.#incomingSnapshots.get(connection)?.closed(reason);
+    this.#incomingSnapshots.delete(connection);
+    const isLatest = this.#incoming.get(connection.member) === connection;
+    if (isLatest) this.#incoming.delete(connection.member);
     if (this.#isClosed) return;
-    const peer = [...this.#peers.values()].find((each) => each.link === link);
+    const peer = [...this.#peers.values()].find((each) => each.connection === connection);
     if (peer !== undefined) {
       const fields = { member: peer.member, address: peer.address, reason };
       if (reason !== peer.reason) this.#options.world.log.info("a member cannot be reached", fields);
@@ -265,8 +269,8 @@ class Transport implements TlsPeers {
       this.#handler?.onUnreachable(peer.member);
     } else if (isLatest) {
       // Messages may have been sent on this connection.
-      if (this.#linkTo(link.member) === undefined) this.#handler?.onUnreachable(link.member);
-    } else if (link.purpose === "messages" && link.member === 0) {
+      if (this.#connectionTo(connection.member) === undefined) this.#handler?.onUnreachable(connection.member);
+    } else if (connection.purpose === "messages" && connection.member === 0) {
       this.#options.world.log.info("a connection to the peer port was turned away", { reason });
     }
   }

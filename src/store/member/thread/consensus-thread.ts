@@ -4,7 +4,7 @@
  */
 import { type LogLevel, startThread } from "#lib/base/io.ts";
 import type { ConsensusHost } from "../consensus/consensus-host.ts";
-import type { PeerTls } from "../peers/peer-link.ts";
+import type { PeerTls } from "../peers/peer-connection.ts";
 import { ThreadClient } from "./thread-client.ts";
 import { fromPort } from "./thread-messages.ts";
 import type { Port, PortError, ThreadMessage } from "./thread-messages.ts";

@@ -21,7 +21,7 @@ import type {
 } from "../consensus/consensus-host.ts";
 import type { AcceptedWrites } from "../consensus/log-writer.ts";
 import { initialConfiguration } from "../log/identity.ts";
-import type { PeerTls } from "../peers/peer-link.ts";
+import type { PeerTls } from "../peers/peer-connection.ts";
 import { SharedSlots, slotBytesMax } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
 import { decodeCommitted, writeProposal } from "./thread-codec.ts";

@@ -6,7 +6,7 @@ import type { AcceptedWrites } from "../consensus/log-writer.ts";
 import { DiskError } from "../log/disk.ts";
 import type { DiskErrorType } from "../log/disk.ts";
 import { DamageError } from "../log/identity.ts";
-import type { PeerTls } from "../peers/peer-link.ts";
+import type { PeerTls } from "../peers/peer-connection.ts";
 
 /** One end of the channel. Buffers in `transfer` must not be used after `post`. */
 export interface Port {

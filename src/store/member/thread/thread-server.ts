@@ -6,7 +6,7 @@ import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { LoopLag } from "#lib/metrics/index.ts";
 import type { Configuration, FollowerStatus } from "#store/raft/index.ts";
 import type { ConsensusHost, ConsensusHostEvents } from "../consensus/consensus-host.ts";
-import type { PeerTls } from "../peers/peer-link.ts";
+import type { PeerTls } from "../peers/peer-connection.ts";
 import type { SavedSession } from "../consensus/sessions.ts";
 import { freeSlot } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";

@@ -6,7 +6,7 @@ import { type FieldError, invalidValue } from "#api/meta/status.ts";
 export interface RolloutGuard {
   /** The shares of the requests that a new version gets, one after the other. An empty list means no canary. */
   readonly canaryPercents: readonly number[];
-  /** How long each step and the complete roll-out are watched. */
+  /** `observeMs` says how long each step and the complete roll-out are watched. */
   readonly observeMs: number;
   /** The errors of the new version may exceed those of the old one by this many percentage points. */
   readonly errorPercentMax: number;

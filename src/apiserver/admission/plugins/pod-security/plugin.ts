@@ -101,7 +101,7 @@ function subjectOf({ metadata, spec }: Pod): SubjectPod | undefined {
   return spec && { metadata, spec };
 }
 
-/** How many pods are checked when the level of a namespace becomes stricter. */
+/** `podsMax` says how many pods are checked when the level of a namespace becomes stricter. */
 const podsMax = 3_000;
 
 function checkNamespace(

@@ -40,7 +40,7 @@ export interface DomainCheck {
 }
 
 export interface SpreadLimit {
-  /** How many pods more than the emptiest domain another may have before the pod comes. */
+  /** `skewMax` says how many pods more than the emptiest domain another may have before the pod comes. */
   readonly skewMax: number;
   readonly minDomains: number;
 }

@@ -22,7 +22,7 @@ export class NodeFit extends SlotTable {
   softTaints = new Int32Array(0);
   preferences = new Int32Array(0);
   readonly hasPreferences: boolean;
-  /** How many nodes have soft taints. */
+  /** `#taintedCount` says how many nodes have soft taints. */
   #taintedCount = 0;
   readonly #filters: readonly { readonly plugin: PluginName; readonly filter: Filter }[];
   readonly #preference: Score | undefined;

@@ -66,7 +66,7 @@ export class Preemptor {
     this.#statusAt = statusAt;
   }
 
-  /** Text: why preemption does not help. */
+  /** A string as the result says why preemption does not help. */
   preempt(
     pod: PodInfo,
     { statuses, nominated, seed, filters, isAboutResources }: PreemptorOptions,

@@ -31,7 +31,7 @@ export interface CsiVolumesOptions {
   readonly nodeName: string;
   readonly drivers: CsiDrivers;
   readonly call: PluginCall;
-  /** Where drivers expect the kubelet. */
+  /** `root` says where drivers expect the kubelet. */
   readonly root: string;
   /** Returns the Node as it was last read or written. */
   readonly node: () => Node | undefined;

@@ -11,7 +11,7 @@ export interface CsiFacts extends Omit<VolumeRequest, "signal"> {
   readonly object: CSIDriver | undefined;
   /** Numbers of `nodeCapabilities`. */
   readonly capabilities: ReadonlySet<number>;
-  /** Where drivers expect the kubelet, usually `/var/lib/kubelet`. */
+  /** `root` says where drivers expect the kubelet, usually `/var/lib/kubelet`. */
   readonly root: string;
   /** `csiDigest` of `digestInputOf`. */
   readonly digest: string;

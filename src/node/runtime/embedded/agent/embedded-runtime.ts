@@ -70,7 +70,7 @@ export interface EmbeddedRuntimeOptions {
   readonly world: World;
   /** State, images and root file systems. */
   readonly directory: string;
-  /** How to run this program again, e.g. `["/usr/bin/agent"]` or `["bun", "cmd/agent/main.ts"]`. */
+  /** `agentCommand` says how to run this program again, e.g. `["/usr/bin/agent"]` or `["bun", "cmd/agent/main.ts"]`. */
   readonly agentCommand: readonly string[];
   readonly network: PodNetwork;
   /** Prefix of all control groups. By default there is none, so `kubepods` is at the top of each hierarchy. */
@@ -79,7 +79,7 @@ export interface EmbeddedRuntimeOptions {
   readonly runDirectory?: string;
   /** A container's log is rotated at this size; default 10 MiB. */
   readonly logSizeMax?: number;
-  /** How many files of a log there may be; default 5. */
+  /** `logFilesMax` says how many files of a log there may be; default 5. */
   readonly logFilesMax?: number;
   /** Mirrors and settings of registries. Called for each pull. */
   readonly registries?: () => Registries;

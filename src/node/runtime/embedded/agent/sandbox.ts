@@ -65,7 +65,7 @@ export class Sandbox {
   readonly client: ShimClient;
   readonly containers = new Map<string, ContainerEntry>();
   record: SandboxRecord;
-  /** How often the sandbox has got a new shim. Timers of `stop` requests are lost then. */
+  /** `reconnects` says how often the sandbox has got a new shim. Timers of `stop` requests are lost then. */
   reconnects = 0;
   readonly #host: SandboxHost;
   readonly #waiting = new Set<() => void>();

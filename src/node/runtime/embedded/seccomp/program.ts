@@ -24,7 +24,7 @@ export function numberOfCall(name: string, abi: Abi): number | undefined {
   return number < 0 ? undefined : number;
 }
 
-/** What a filter returns. The low 16 bits of `errno` and `trace` take a number. */
+/** `verdicts` holds what a filter returns. The low 16 bits of `errno` and `trace` take a number. */
 export const verdicts = {
   killProcess: 0x80000000,
   killThread: 0,

@@ -24,7 +24,7 @@ export interface PeerTls {
 
 export type PeerPurpose = "messages" | "snapshot";
 
-export interface PeerLinkOptions {
+export interface PeerConnectionOptions {
   readonly world: Pick<World, "clock">;
   readonly clusterId: string;
   readonly memberId: MemberId;
@@ -32,11 +32,11 @@ export interface PeerLinkOptions {
   readonly expected: MemberId | undefined;
   /** `purpose` is undefined when the other end decides it. */
   readonly purpose: PeerPurpose | undefined;
-  readonly onOpen: (link: PeerLink) => void;
+  readonly onOpen: (connection: PeerConnection) => void;
   /** The payload is valid only during the call. */
-  readonly onFrame: (link: PeerLink, kind: PeerFrameKind, payload: Uint8Array) => void;
+  readonly onFrame: (connection: PeerConnection, kind: PeerFrameKind, payload: Uint8Array) => void;
   /** `onClosed` is called once, from any state. */
-  readonly onClosed: (link: PeerLink, reason: string) => void;
+  readonly onClosed: (connection: PeerConnection, reason: string) => void;
 }
 
 /** A peer of a later version is accepted: it knows this one, and decides whether it can speak it. */
@@ -44,7 +44,7 @@ const protocolVersion = formats.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
 /** Limit for the TCP connection. Shorter than the kernel's pauses between attempts. */
 const connectTimeoutMs = 2_000;
-/** Limit from the TCP connection until the link is open. */
+/** The time from the TCP connection until the state is open has this limit. */
 const greetingTimeoutMs = 5_000;
 const earlyMaxBytes = 64 * 1024;
 /** Limit of the bytes of one write to the socket. */
@@ -72,13 +72,13 @@ export function peerCertificate(member: { readonly clusterId: string; readonly m
   };
 }
 
-export class PeerLink {
-  readonly #options: PeerLinkOptions;
+export class PeerConnection {
+  readonly #options: PeerConnectionOptions;
   readonly #output = new PeerOutput();
   readonly #writer = new SocketWriter(this.#output);
   readonly #reader = new PeerFrameReader((kind, payload) => this.#takeFrame(kind, payload));
   #state: "connecting" | "securing" | "greeting" | "open" | "closed" = "connecting";
-  #socket: Socket<PeerLink> | undefined;
+  #socket: Socket<PeerConnection> | undefined;
   #member: MemberId = 0;
   #purpose: PeerPurpose;
   /** Data that arrived before the certificate was checked. */
@@ -92,17 +92,17 @@ export class PeerLink {
   readonly gone: Promise<void>;
   #onGone!: () => void;
 
-  constructor(options: PeerLinkOptions) {
+  constructor(options: PeerConnectionOptions) {
     this.#options = options;
     this.#purpose = options.purpose ?? "messages";
     this.gone = new Promise((resolve) => (this.#onGone = resolve));
     this.#cancelTimeout = options.world.clock.after(connectTimeoutMs, () => this.fail("connecting took too long"));
   }
 
-  static dial(address: string, tls: PeerTls, options: PeerLinkOptions): PeerLink {
-    const link = new PeerLink(options);
-    connect(address, tls, link).catch((error: unknown) => link.lost(messageOf(error)));
-    return link;
+  static dial(address: string, tls: PeerTls, options: PeerConnectionOptions): PeerConnection {
+    const connection = new PeerConnection(options);
+    connect(address, tls, connection).catch((error: unknown) => connection.lost(messageOf(error)));
+    return connection;
   }
 
   /** The member at the other end; 0 until it is verified. */
@@ -124,7 +124,8 @@ export class PeerLink {
   }
 
   /**
-   * The frame is written at the end of this turn of the event loop, together with other frames. The link must be open.
+   * The frame is written at the end of this turn of the event loop, together with other frames. The connection must be
+   * open.
    */
   send(kind: PeerFrameKind, payload: Uint8Array): void {
     this.#output.frames.push(kind, payload);
@@ -140,12 +141,12 @@ export class PeerLink {
     this.#writtenBytesAtBeat = writtenBytes;
   }
 
-  /** Closes the link after the other end has received what was sent, if that does not take long. */
+  /** Closes the connection after the other end has received what was sent, if that does not take long. */
   end(): void {
     if (this.#state === "closed") return;
     const socket = this.#socket;
     this.#writer.flush();
-    // A write that fails closes the link.
+    // A write that fails closes the connection.
     if (this.#writer.isClosed) return;
     const { isBlocked } = this.#writer;
     this.#close("it was closed here");
@@ -155,7 +156,7 @@ export class PeerLink {
     void this.gone.then(cancel);
   }
 
-  /** Closes the link at once. */
+  /** Closes the connection at once. */
   fail(reason: string): void {
     if (this.#state === "closed") return;
     const socket = this.#socket;
@@ -175,7 +176,7 @@ export class PeerLink {
 
   // --- What the socket tells
 
-  opened(socket: Socket<PeerLink>): void {
+  opened(socket: Socket<PeerConnection>): void {
     if (this.#state === "closed") return void socket.terminate();
     this.#socket = socket;
     this.#writer.open(socket);
@@ -185,7 +186,7 @@ export class PeerLink {
     this.#cancelTimeout = this.#options.world.clock.after(greetingTimeoutMs, () => this.fail("greeting took too long"));
   }
 
-  secured(socket: Socket<PeerLink>, authorizationError: Error | null): void {
+  secured(socket: Socket<PeerConnection>, authorizationError: Error | null): void {
     if (this.#state !== "securing") return;
     const problem = this.#identify(socket, authorizationError);
     if (problem !== undefined) return this.fail(problem);
@@ -205,7 +206,7 @@ export class PeerLink {
     try {
       this.#reader.push(bytes);
     } catch (error) {
-      // Only members get here, so this is a defect or a newer version. The member goes on without this link.
+      // Only members get here, so this is a defect or a newer version. The member goes on without this connection.
       this.fail(`it sent an invalid frame: ${messageOf(error)}`);
     }
   }
@@ -222,7 +223,7 @@ export class PeerLink {
   }
 
   /** Checks the certificate of the other end. Returns the problem, or undefined. */
-  #identify(socket: Socket<PeerLink>, authorizationError: Error | null): string | undefined {
+  #identify(socket: Socket<PeerConnection>, authorizationError: Error | null): string | undefined {
     if (authorizationError !== null) return `its certificate is not valid: ${authorizationError.message}`;
     const subject = socket.authorized ? socket.getPeerCertificate()?.subject : undefined;
     if (subject === undefined) return "it has no valid certificate";
@@ -292,8 +293,8 @@ class PeerOutput {
   }
 }
 
-/** Both ends use this handler. `data` is the PeerLink. */
-export const peerSocketHandler: SocketHandler<PeerLink> = {
+/** Both ends use this handler. `data` is the PeerConnection. */
+export const peerSocketHandler: SocketHandler<PeerConnection> = {
   open: (socket) => socket.data.opened(socket),
   handshake: (socket, _isOk, authorizationError) => socket.data.secured(socket, authorizationError),
   data: (socket, bytes) => socket.data.received(bytes),
@@ -305,11 +306,11 @@ export const peerSocketHandler: SocketHandler<PeerLink> = {
 };
 
 /** Connects to `host:port` or `[v6]:port`. */
-async function connect(address: string, { ca, cert, key }: PeerTls, data: PeerLink): Promise<void> {
-  // Without a route, Bun calls `connectError` before `connect` returns, when the caller does not have the link yet.
+async function connect(address: string, { ca, cert, key }: PeerTls, data: PeerConnection): Promise<void> {
+  // Without a route, Bun calls `connectError` before `connect` returns, when the caller does not have the connection yet.
   await Promise.resolve();
   const at = address.lastIndexOf(":");
-  await Bun.connect<PeerLink>({
+  await Bun.connect<PeerConnection>({
     hostname: address.slice(0, at).replace(/^\[(.*)\]$/, "$1"),
     port: Number(address.slice(at + 1)),
     data,
