@@ -44,7 +44,7 @@ const protocolVersion = formats.raftPeers.writes;
 const purposes: readonly PeerPurpose[] = ["messages", "snapshot"];
 /** Limit for the TCP connection. Shorter than the kernel's pauses between attempts. */
 const connectTimeoutMs = 2_000;
-/** The time from the TCP connection until the state is open has this limit. */
+/** The greeting must be complete within this time after the TCP connection was made. */
 const greetingTimeoutMs = 5_000;
 const earlyMaxBytes = 64 * 1024;
 /** Limit of the bytes of one write to the socket. */
