@@ -8,6 +8,8 @@ import { firstSeed } from "../support/seed.ts";
 
 const seconds = Number(process.env["CHAOS_SECONDS"] ?? 25);
 const seed = Number(process.env["CHAOS_SEED"] ?? firstSeed + 1);
+/** This seed is fixed. With some others, one stop of 40 s fills the short run, which then proves nothing about that part. */
+const partsSeed = process.env["CHAOS_SEED"] ?? "2";
 
 describe.skipIf(cannotRun(obstacle))("chaos", () => {
   const folder = testFolder();
@@ -30,7 +32,7 @@ describe.skipIf(cannotRun(obstacle))("chaos", () => {
   });
 
   test("parts of a node fail, and clients of the others notice nothing", async () => {
-    const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", `${seed}`];
+    const command = [agentPath, "chaos", "parts", "--for", `${seconds}s`, "--every", "5s", "--seed", partsSeed];
     const { code, stdout, stderr } = await run([...command, "-o", "json"], { timeoutMs: 400_000 });
     if (stdout === "") throw new Error(stderr);
     expect({ code, violations: JSON.parse(stdout).violations }).toEqual({ code: 0, violations: [] });

@@ -202,3 +202,10 @@ test("a patch can neither remove the metadata nor change the time of the creatio
   expect((await patch(null)).code).toBe(400);
   expect((await patch({ creationTimestamp: "2020-01-01T00:00:00Z" })).body).toEqual(created);
 });
+
+test("a name with half of a surrogate pair is refused, because no URL could name it (seed 4718)", async () => {
+  await using api = await start();
+  const role = { metadata: { name: "a\ud800" } };
+  const { code, body } = await api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role);
+  expect([code, body.details.causes[0].field]).toEqual([422, "metadata.name"]);
+});

@@ -58,7 +58,9 @@ test(`${seeds} random runs with faults violate no rule`, async () => {
     "at snapshotReceived": 0.05,
     "at afterInstall": 0.05,
   };
-  const tooFew = Object.entries(leastPerSeed).filter(([name, least]) => count(name) < least * seeds);
+  // Other seeds than the usual ones can lack a rare event by chance.
+  const required = Object.entries(leastPerSeed).filter(([, least]) => firstSeed === 1 || least >= 0.3);
+  const tooFew = required.filter(([name, least]) => count(name) < least * seeds);
   expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${least * seeds}`)).toEqual([]);
 }, 600_000);
 

@@ -218,6 +218,8 @@ export function checkConditionReason(value: string): string[] {
 /** For names that must only be valid in URLs, e.g. of roles and role bindings. */
 export function checkPathSegment(value: string): string[] {
   if (value === "." || value === "..") return [`may not be '${value}'`];
+  // No URL could name such an object. Upstream has no such names, because Go replaces half of a pair when it reads JSON.
+  if (!value.isWellFormed()) return ["may not contain half of a surrogate pair"];
   return ["/", "%"].filter((each) => value.includes(each)).map((each) => `may not contain '${each}'`);
 }
 
