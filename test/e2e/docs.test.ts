@@ -21,8 +21,8 @@ const present: Readonly<Record<string, boolean>> = {
 };
 const hasIpv6 = kernelHas("IPv6");
 const machines = new Semaphore(3);
-/** Includes the wait for a free machine. */
-const timeoutMs = 900_000;
+/** Includes the wait for a free machine, which for the last page is the time of all others, beside other test files. */
+const timeoutMs = 3_000_000;
 
 describe.skipIf(cannotRun(obstacle))("the documentation", () => {
   let options: MachineOptions;
