@@ -1,7 +1,7 @@
 /** A server is a node with the API server and, unless the store is an external etcd, a replica of the store. */
 import { disabledFeatures } from "./common/disabled-features.ts";
 import { ingressProcess } from "./common/ingress.ts";
-import { kubeletProcess } from "./common/kubelet.ts";
+import { kubeletClock, kubeletProcess } from "./common/kubelet.ts";
 import { servicesProcess } from "./common/services.ts";
 import { subprocesses } from "./common/subprocesses.ts";
 import { upgradeFollower } from "./common/upgrade-follower.ts";
@@ -52,6 +52,7 @@ export const serverComponents: ComponentList = [
   etcdApi,
   apiSocket,
   [kubeletProcess, servicesProcess],
+  kubeletClock,
   ingressProcess,
   disabledFeatures,
   upgradeFollower,

@@ -4,7 +4,7 @@
  */
 import { disabledFeatures } from "./common/disabled-features.ts";
 import { ingressProcess } from "./common/ingress.ts";
-import { kubeletProcess } from "./common/kubelet.ts";
+import { kubeletClock, kubeletProcess } from "./common/kubelet.ts";
 import { servicesProcess } from "./common/services.ts";
 import { subprocesses } from "./common/subprocesses.ts";
 import { upgradeFollower } from "./common/upgrade-follower.ts";
@@ -29,6 +29,7 @@ export const workerComponents: ComponentList = [
   certificateRenewal,
   serverList,
   [kubeletProcess, servicesProcess],
+  kubeletClock,
   ingressProcess,
   disabledFeatures,
   upgradeFollower,

@@ -1,7 +1,7 @@
 /** Runs the subprocess of the kubelet. `subprocesses/kubelet/index.ts` lists the components in there. */
 import { equalJson, followClockSteps } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
-import { defineComponent, type Live, started } from "../components/component.ts";
+import { defineComponent, type Live, started, stoppedBy } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
 import type { KubeletMethods } from "../subprocesses/protocol.ts";
 import type { Subprocess } from "../subprocesses/subprocess.ts";
@@ -38,16 +38,27 @@ export const kubeletProcess = defineComponent({
     };
     stack.defer(access.followKubeletTls(sendCertificates));
     if (!equalJson(tls, access.kubeletTls())) sendCertificates();
-
-    // The kubelet's deadlines, back-offs and tokens are in wall time. Containers keep running.
-    const onClockStep = (stepMs: number): void => {
-      world.log.warn("the clock was set, so the kubelet starts again", { seconds: stepMs / 1000 });
-      subprocess.kill();
-    };
-    stack.defer(followClockSteps(world.clock, onClockStep));
     return started(subprocess, stack.move());
   },
   health: subprocessHealth,
+});
+
+/**
+ * The kubelet's deadlines, back-offs and tokens are in wall time, so its process is replaced when the clock is set. That
+ * also frees a kubelet whose start hangs because of a wrong clock. Containers keep running.
+ */
+export const kubeletClock = defineComponent({
+  name: "clock of the kubelet",
+  runsIn: "agent",
+  isEnabled: hasKubelet,
+  needs: { subprocesses },
+  start({ world, subprocesses }) {
+    const onStep = (stepMs: number): void => {
+      world.log.warn("the clock was set, so the kubelet starts again", { seconds: stepMs / 1000 });
+      subprocesses.kill("kubelet");
+    };
+    return stoppedBy(followClockSteps(world.clock, onStep));
+  },
 });
 
 /** Returns commands that run in the subprocess of the kubelet. They wait while it starts again. */

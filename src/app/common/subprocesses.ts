@@ -44,6 +44,10 @@ export class Subprocesses {
     return this.#latest.get(name) as Subprocess<SubprocessMethods[Name]>;
   }
 
+  kill(name: SubprocessName): void {
+    this.#latest.get(name)?.kill();
+  }
+
   list(): readonly SubprocessStatus[] {
     return [...this.#latest].map(([name, { pid }]) => ({ name, pid, restarts: this.#restarts.get(name) ?? 0 }));
   }

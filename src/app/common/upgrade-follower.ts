@@ -41,7 +41,11 @@ export const upgradeFollower = defineComponent({
           },
           servers: () => identity.cluster.servers.map(clientOf),
           failedSubprocess: () => subprocesses.list().find(({ restarts }) => restarts > 0)?.name,
-          stopNode: endNode,
+          stopNode(why) {
+            // A further round would report the trial as failed, because its state says so until it has succeeded.
+            work.stop();
+            endNode(why);
+          },
         },
         signal,
       );
