@@ -1,7 +1,7 @@
 #!/usr/bin/env bun
 /**
- * The one binary. Container shim and init start many times a second and must load nothing else, so each entry point
- * is imported on demand.
+ * Container shim and init start many times a second and must load nothing else, so the one binary imports each entry
+ * point on demand.
  */
 const [entry, ...rest] = process.argv.slice(2);
 

@@ -1,6 +1,6 @@
 /** Errors of commands, and the text that is printed for them. */
 
-/** An error that the user can correct. It is printed without a stack, and its message says what to do. */
+/** The user can correct a `UsageError`. It is printed without a stack, and its message says what to do. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }

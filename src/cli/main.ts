@@ -4,7 +4,7 @@ import { describeError } from "./errors.ts";
 import { createProgram } from "./program.ts";
 import { processIo } from "./terminal/io.ts";
 
-/** The exit code that shells report for a program that SIGINT ended. */
+/** `exitCodeInterrupted` is the exit code that shells report for a program that SIGINT ended. */
 const exitCodeInterrupted = 130;
 
 /** Ends the process explicitly, because idle connections of finished requests would keep it running. */

@@ -44,7 +44,10 @@ const groups: readonly (readonly [heading: string, definitions: readonly Define[
   ["Other:", toolCommands],
 ];
 
-/** The hidden command that the completion scripts of the shells call. It prints the candidates for the last word. */
+/**
+ * Defines the hidden command that the completion scripts of the shells call. It prints the candidates for the last
+ * word.
+ */
 function defineComplete(program: AgentCommand, io: Io): void {
   const hidden = new AgentCommand("__complete").argument("[words...]");
   hidden.runs(async (words) =>

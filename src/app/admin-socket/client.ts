@@ -8,7 +8,7 @@ export class AdminSocketError extends Error {
   override readonly name = "AdminSocketError";
 }
 
-/** The parameters of a method behind the first one. */
+/** `AdminParameters` are the parameters of a method after its first one. */
 export type AdminParameters<Name extends keyof AdminMethods> = AdminMethods[Name] extends (
   node: never,
   ...request: infer Request

@@ -14,7 +14,7 @@ import { readKeys } from "../config/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
 
 export interface AdministeredNode {
-  /** It is undefined unless the runtime is the embedded one. */
+  /** `images` is undefined unless the runtime is the embedded one. */
   readonly images: ImageCommands | undefined;
   readonly subprocesses: () => readonly SubprocessStatus[];
   /** Reports the components of all processes of the node. */
@@ -28,7 +28,7 @@ export interface AdministeredNode {
   readonly saveBackup?: (path: string | undefined) => Promise<MadeBackup>;
   readonly encryption?: Encryption;
   readonly storage?: Storage;
-  /** It is absent with an external etcd. */
+  /** `member` is absent with an external etcd. */
   readonly member?: Member;
 }
 
@@ -44,7 +44,7 @@ export const adminMethods = {
     return { agent, replica };
   },
 
-  /** Into `path`, a file of this machine; by default into the data directory. */
+  /** Writes a backup to `path`, a file of this machine, or by default into the data directory. */
   async backup({ saveBackup }: AdministeredNode, { path }: { readonly path: string | undefined }) {
     if (saveBackup === undefined) throw new Error("a worker holds no replica to back up; ask on a server");
     return saveBackup(path);
@@ -105,7 +105,7 @@ export interface AgentStatus {
   readonly version: string;
   readonly uptimeSeconds: number;
   readonly memoryBytes: number;
-  /** These are the subprocesses. */
+  /** `parts` lists the subprocesses. */
   readonly parts: readonly SubprocessStatus[];
   /** Agents of earlier versions do not send it. */
   readonly components?: readonly ComponentStatus[];

@@ -1,6 +1,4 @@
-/**
- * The server side of the admin socket: `<data-dir>/agent.sock`, mode 0600. HTTP with packed bodies, `POST /<method>`.
- */
+/** The admin socket is `<data-dir>/agent.sock`, with mode 0600. It serves `POST /<method>` with packed bodies. */
 import { chmodSync, rmSync } from "node:fs";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import { adminAnswerFormat, adminRequestFormat, socketPath } from "./format.ts";

@@ -2,16 +2,16 @@
 import { errorMessage } from "#lib/base/index.ts";
 
 export interface Finding {
-  /** A stable name, such as `disk`. */
+  /** `check` is a stable name, such as `disk`. */
   readonly check: string;
-  /** `failed`: something will not work. `skipped`: it could not be found out. */
+  /** `failed` means that something will not work, and `skipped` that the check could not find out. */
   readonly status: "ok" | "warning" | "failed" | "skipped";
   readonly message: string;
-  /** Present for `warning` and `failed`. */
+  /** `remedy` is present for `warning` and `failed`. */
   readonly remedy?: string;
 }
 
-/** What a check says; its name is added by `runChecks`. */
+/** `Verdict` is what a check says; its name is added by `runChecks`. */
 export type Verdict = Omit<Finding, "check">;
 
 export const ok = (message: string): Verdict => ({ status: "ok", message });

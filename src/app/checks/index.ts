@@ -57,7 +57,7 @@ function compareClock({ address, port }: { readonly address: string; readonly po
   });
 }
 
-/** The answer of a kubelet to `GET /check`. Both times are by the clock of its node. */
+/** `NodeCheck` is the answer of a kubelet to `GET /check`. Both times are by the clock of its node. */
 export interface NodeCheck {
   readonly startedMs: number;
   readonly endedMs: number;

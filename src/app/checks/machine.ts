@@ -16,7 +16,7 @@ import { type Check, failed, ok, orElse, type Verdict, warning } from "./finding
 
 export interface Machine {
   readonly config: NodeConfig;
-  /** `new`: no node has started here, so no address and no port is its own. */
+  /** `new` means that no node has started here, so no address and no port is its own. */
   readonly node: "new" | "stopped" | "running";
 }
 

@@ -17,9 +17,9 @@ export interface Endpoint {
 
 export interface Neighbourhood {
   readonly config: NodeConfig;
-  /** The ports of servers that this node needs. */
+  /** `servers` is the ports of servers that this node needs. */
   readonly servers: readonly Endpoint[];
-  /** Other nodes, if this node has a pod network. */
+  /** `nodes` lists the other nodes, if this node has a pod network. */
   readonly nodes: readonly Node[];
 }
 

@@ -6,7 +6,7 @@ export const answerWithinMs = 2500;
 
 /** The sizes include the headers of IP and UDP. */
 const headerBytes = { IPv4: 28, IPv6: 48 } as const;
-/** RFC 863. Hardly any machine serves it. */
+/** Hardly any machine serves the discard port (RFC 863). */
 const discardPort = 9;
 /** Linux sends about one ICMP error a second to each address. */
 const repeatMs = 600;

@@ -8,8 +8,9 @@ const defaultTimeoutMs = 1_400;
 const readMs = 100;
 
 /**
- * `refused`: the machine answers, but no program listens. `none`: it is down, or a firewall drops the packets. Never
- * rejects: `connect` throws for an impossible port, which a kubelet may have written into its Node.
+ * `refused` means that the machine answers, but no program listens. `none` means that it is down, or a firewall drops
+ * the packets. The promise never rejects, although `connect` throws for an impossible port, which a kubelet may have
+ * written into its Node.
  */
 export function tryConnect(
   { address, port }: Pick<ProbeTarget, "address" | "port">,

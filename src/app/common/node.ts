@@ -28,9 +28,9 @@ export interface PodNetwork {
 
 export const podNetwork = defineSlot<PodNetwork>("the pod network");
 
-/** It says how the components of a node reach the API, and how the API server reaches the kubelet. */
+/** `NodeAccess` says how the components of a node reach the API, and how the API server reaches the kubelet. */
 export interface NodeAccess {
-  /** The subprocesses use these. */
+  /** The subprocesses use these credentials. */
   readonly credentials: NodeCredentials;
   /** Returns a client of the agent's process that acts as the Service proxy. */
   readonly proxyClient: () => Client;

@@ -8,7 +8,7 @@ import type { NodeConfig } from "../config/node-config.ts";
 import type { SubprocessMethods, SubprocessName } from "../subprocesses/protocol.ts";
 import { Subprocess } from "../subprocesses/subprocess.ts";
 
-/** It starts the subprocesses early, so that they load their code while the other components start. */
+/** `subprocesses` starts the subprocesses early, so that they load their code while the other components start. */
 export const subprocesses = defineComponent({
   name: "subprocesses",
   runsIn: "agent",
@@ -68,8 +68,8 @@ export class Subprocesses {
 type AnySubprocess = Subprocess<object>;
 
 /**
- * This is the `start` of a component that is a subprocess. `begin` starts the components in there. The component fails
- * when the process ends, and the process ends when the component does.
+ * `startSubprocess` is the `start` of a component that is a subprocess. `begin` starts the components in there. The
+ * component fails when the process ends, and the process ends when the component does.
  */
 export async function startSubprocess<Process extends AnySubprocess>(
   subprocess: Process,
@@ -87,7 +87,7 @@ export async function startSubprocess<Process extends AnySubprocess>(
   return started(subprocess, () => subprocess.stop());
 }
 
-/** This is the `health` of a component that is a subprocess. */
+/** `subprocessHealth` is the `health` of a component that is a subprocess. */
 export async function subprocessHealth(subprocess: AnySubprocess): Promise<Problem> {
   if (await subprocess.answersWithin(statusMsMax)) return undefined;
   return `its process ${subprocess.pid} does not answer; the agent replaces it if that lasts for half a minute`;

@@ -60,9 +60,12 @@ export interface Started<Value> extends AsyncDisposable {
   readonly value: Value;
 }
 
-/** It concerns one run of a component, from one start to the next. Calls after the end of that run have no effect. */
+/**
+ * `Lifecycle` concerns one run of a component, from one start to the next. Calls after the end of that run have no
+ * effect.
+ */
 export interface Lifecycle {
-  /** It aborts when the run must end. A `start` that may wait for long should then give up. */
+  /** `signal` aborts when the run must end. A `start` that may wait for long should then give up. */
   readonly signal: AbortSignal;
   /** Reports that the component has broken down. `onError` says what follows. */
   readonly fail: (error: unknown) => void;
@@ -70,12 +73,12 @@ export interface Lifecycle {
   readonly restart: () => void;
 }
 
-/** It stands for a value that a component can need: that of another component, or that of a slot. */
+/** `Dependency` stands for a value that a component can need: that of another component, or that of a slot. */
 export interface Dependency<Value> {
   readonly name: string;
   /** `whileRunning` sets it. */
   readonly follows?: Dependency<unknown>;
-  /** It is never set, and only carries the type. */
+  /** `valueType` is never set, and only carries the type. */
   readonly valueType?: () => Value;
 }
 
@@ -95,11 +98,11 @@ export const defineSlot = <Value>(name: string): Dependency<Value> & Slot<Value>
 
 export interface Slot<Value> {
   readonly name: string;
-  /** It is never set, and only carries the type. */
+  /** `acceptedType` is never set, and only carries the type. */
   readonly acceptedType?: (value: Value) => void;
 }
 
-/** It refers to a component that does not run all the time. */
+/** `Live` refers to a component that does not run all the time. */
 export interface Live<Value> {
   /** Returns undefined while the component is left out, has not started yet, or starts again. */
   current(): Value | undefined;
@@ -129,5 +132,5 @@ export function started<Value>(value: Value, stop?: Stop): Started<Value> {
 /** Returns the result of a `start` that has no value. */
 export const stoppedBy = (stop: Stop): Started<undefined> => started(undefined, stop);
 
-/** This is the result of a `start` that has done its work, and leaves nothing running. */
+/** `finished` is the result of a `start` that has done its work, and leaves nothing running. */
 export const finished: Started<undefined> = started(undefined);

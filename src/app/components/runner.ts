@@ -26,9 +26,9 @@ export interface ComponentStatus {
   readonly name: string;
   readonly runsIn: Place;
   readonly state: ComponentState;
-  /** It counts the failures since the process has started. */
+  /** `restarts` counts the failures since the process has started. */
   readonly restarts: number;
-  /** It is absent if the component is healthy. */
+  /** `problem` is absent if the component is healthy. */
   readonly problem?: string;
 }
 
@@ -39,7 +39,7 @@ export class ComponentRunner {
   readonly #options: RunnerOptions;
   readonly #parent: ComponentRunner | undefined;
   readonly #values: Map<Dependency<unknown>, unknown>;
-  /** These are the components of this runner's lists, in the order of their start. */
+  /** `#listed` are the components of this runner's lists, in the order of their start. */
   readonly #listed: Supervisor[] = [];
   /** A runner shares these two with those that are nested in it. A component is in `#all` until it has stopped. */
   readonly #all: Map<Dependency<unknown>, Supervisor>;
@@ -122,7 +122,7 @@ export class ComponentRunner {
     return Promise.all(statuses);
   }
 
-  /** It has the number of failures by the name of the component. Components that never failed are absent. */
+  /** Returns the number of failures by the name of the component. Components that never failed are absent. */
   get restarts(): ReadonlyMap<string, number> {
     return this.#restarts;
   }

@@ -17,7 +17,7 @@ type State =
 
 export type ComponentState = State["type"];
 
-/** It says how one run of the component has ended. */
+/** `Ending` says how one run of the component has ended. */
 type Ending =
   | { readonly type: "stopped" }
   | { readonly type: "restarted" }
@@ -25,7 +25,7 @@ type Ending =
 
 export interface SupervisorOptions {
   readonly descriptor: Component["descriptor"];
-  /** It has the environment and the values of the component's needs. */
+  /** `context` has the environment and the values of the component's needs. */
   readonly context: Environment & Readonly<Record<string, unknown>>;
   /** If it is false, a first start that fails is not repeated, and `start` rejects. */
   readonly repeatsFirstStart: boolean;
@@ -41,11 +41,11 @@ export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #stopping = new AbortController();
   #state: State = { type: "waiting" };
-  /** It is the last failure, until the component runs again. */
+  /** `#problem` is the last failure, until the component runs again. */
   #problem: Problem;
   /** Ends the present run. Returns false if it has ended already. */
   #endRun: (ending: Ending) => boolean = () => false;
-  /** It resolves when the next or present attempt to start is over. */
+  /** `#attempt` resolves when the next or present attempt to start is over. */
   #attempt = Promise.withResolvers<void>();
   #hasStarted = false;
   #life: Promise<void> = Promise.resolve();
@@ -62,7 +62,7 @@ export class Supervisor {
     return this.#state.type;
   }
 
-  /** It is undefined unless the component runs. */
+  /** `value` is undefined unless the component runs. */
   get value(): unknown {
     return this.#state.type === "running" ? this.#state.value : undefined;
   }

@@ -22,7 +22,10 @@ export interface Addresses {
    * Pods use this address, which is in the primary IP family. It is a loopback address only if there is no other one.
    */
   readonly advertise: string;
-  /** The InternalIPs of the Node: `advertise`, and in a cluster with two families an address of the second one. */
+  /**
+   * `internal` has the InternalIPs of the Node: `advertise`, and in a cluster with two families an address of the
+   * second one.
+   */
   readonly internal: readonly string[];
   /** Other nodes use this address. It is a loopback address when all nodes are on this machine. */
   readonly node: string;
@@ -32,7 +35,7 @@ export interface Addresses {
 export const clusterFamilies = ({ podCidr }: Pick<NodeConfig, "podCidr">): readonly IpFamily[] =>
   cidrsOf(podCidr).map(({ family }) => family);
 
-/** `gateways`: the node's addresses in its pod network, as far as they are known. */
+/** `gateways` are the node's addresses in its pod network, as far as they are known. */
 export function chooseAddresses(config: NodeConfig, gateways: readonly string[] = []): Addresses {
   const families = clusterFamilies(config);
   // In a pod, a loopback address is the pod itself. So the address of the pod network on this node is used instead.
@@ -44,7 +47,10 @@ export function chooseAddresses(config: NodeConfig, gateways: readonly string[] 
   return { server: localServer(config), advertise, internal, node: nodeAddress(config, families) };
 }
 
-/** For other nodes, in the first of `families` that this machine has. Known before the pod network exists. */
+/**
+ * Returns the address for other nodes, in the first of `families` that this machine has. It is known before the pod
+ * network exists.
+ */
 export function nodeAddress(config: NodeConfig, families: readonly IpFamily[]): string {
   const given = givenAddresses(config);
   const foreign = given.find((address) => !families.includes(familyOf(address)));
@@ -92,7 +98,10 @@ function givenAddresses(config: NodeConfig): readonly string[] {
   return bind === undefined || isLoopbackIp(bind) ? config.advertise : [...config.advertise, bind];
 }
 
-/** The address at which other machines reach this one. Of those that the flags do not give, one beside a given one is preferred. */
+/**
+ * Returns the address at which other machines reach this one. Of those that the flags do not give, one beside a given
+ * one is preferred.
+ */
 function machineAddress(config: NodeConfig, family: IpFamily): string | undefined {
   const given = givenAddresses(config);
   const named = given.find((address) => familyOf(address) === family);
@@ -105,7 +114,7 @@ function machineAddress(config: NodeConfig, family: IpFamily): string | undefine
   return [...beside, ...devices].flat().find((address) => familyOf(address) === family && !unfit.includes(address));
 }
 
-/** Link-local ones, and those that do not last: temporary (RFC 8981), duplicate or deprecated. */
+/** Returns link-local addresses, and those that do not last: temporary (RFC 8981), duplicate or deprecated ones. */
 function unfitIpv6Addresses(): readonly string[] {
   const path = "/proc/thread-self/net/if_inet6";
   const unfitFlags = 0x01 | 0x08 | 0x20;
@@ -116,7 +125,7 @@ function unfitIpv6Addresses(): readonly string[] {
   });
 }
 
-/** The ranges that the IPAM controller gives the founding node: the first part of each range of the cluster. */
+/** Returns the ranges that the IPAM controller gives the founding node: the first part of each range of the cluster. */
 export function firstNodeCidr(clusterCidr: string): string {
   return cidrsOf(clusterCidr)
     .map((range) => formatCidr({ ...range, prefixLength: nodePrefixLength(range) }))

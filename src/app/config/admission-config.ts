@@ -45,7 +45,7 @@ const admissionConfiguration = configurationKind<AdmissionConfiguration>({
     ),
 });
 
-/** The documents by the name of the plugin, which checks its own. Throws ConfigError. */
+/** Returns the documents by the name of the plugin, which checks its own. Throws ConfigError. */
 export function readAdmissionConfig(path: string): ReadonlyMap<string, object> {
   const flag = "--admission-control-config-file";
   const { plugins } = readConfigurationFile(flag, path, admissionConfiguration);

@@ -42,7 +42,7 @@ function hintFor(key: string): string {
   return meant ? `did you mean ${meant}?` : `known are ${keys.join(", ")}`;
 }
 
-/** One document with a map. An empty file is an empty map. */
+/** The file must have one document with a map. An empty file is an empty map. */
 export function readYamlMap(path: string): Record<string, unknown> {
   const text = readText(path);
   let documents: readonly unknown[];

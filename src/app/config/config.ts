@@ -21,7 +21,7 @@ import { readRegistries } from "./registries-file.ts";
 import { s3FromEnvironment } from "./s3-settings.ts";
 
 /**
- * `peer`: the argument of `agent join`. Settings of the command line take precedence over those of the `config` file.
+ * `peer` is the argument of `agent join`. Settings of the command line take precedence over those of the `config` file.
  */
 export function resolveConfig({ config: file, ...given }: NodeSettings, peer?: string): NodeConfig {
   // A repeatable flag that was not given is an empty list.
@@ -117,7 +117,7 @@ function datastoreOf(values: FlagValues): DatastoreConfig | undefined {
   return { endpoints, ...(first === undefined ? {} : { tls }) };
 }
 
-/** A KubeSchedulerConfiguration, as kube-scheduler takes it. */
+/** Reads a KubeSchedulerConfiguration, as kube-scheduler takes it. */
 function readSchedulerConfig(path: string): SchedulerConfiguration {
   try {
     return parseSchedulerConfiguration(readYamlMap(path));

@@ -357,8 +357,8 @@ export type FlagValues = { readonly [Name in keyof typeof nodeFlags]: ValueOf<(t
 export const flagName = ({ flag }: NodeFlag): string => flag.split(" ")[0]!;
 
 /**
- * `--api-port <port>` → `apiPort`: the key in the configuration file, and of the option that the command line parser
- * returns.
+ * Turns `--api-port <port>` into `apiPort`, which is the key in the configuration file and in the options that the
+ * command line parser returns.
  */
 export const settingKey = (flag: NodeFlag): string =>
   flagName(flag)

@@ -12,7 +12,7 @@ export interface KubeconfigOptions {
   readonly ca: string;
   readonly client: KeyPair;
   readonly user: string;
-  /** Cluster and context name. */
+  /** `context` is the name of both the cluster and the context. */
   readonly context: string;
   /** Each gets a context `<context>-<name>`, because kubectl does not try another server by itself. */
   readonly others?: readonly OtherServer[];
@@ -48,7 +48,7 @@ export function formatKubeconfig(options: KubeconfigOptions): string {
   });
 }
 
-/** `BEGIN EC PRIVATE KEY`: some clients in Java cannot read PKCS #8 with such a key. */
+/** Converts the key to `BEGIN EC PRIVATE KEY`, because some clients in Java cannot read PKCS #8 with such a key. */
 function sec1(key: string): string {
   return createPrivateKey(key).export({ type: "sec1", format: "pem" }).toString();
 }

@@ -21,7 +21,6 @@ export type RuntimeName = FlagValues["runtime"];
 /** `--disable` takes these names. */
 export type Feature = FlagValues["disabled"] extends ReadonlySet<infer Name> ? Name : never;
 
-/** An external etcd cluster. */
 export interface DatastoreConfig {
   readonly endpoints: readonly string[];
   /** The texts are PEM. The default is the authorities that the machine trusts, and no client certificate. */
@@ -29,10 +28,12 @@ export interface DatastoreConfig {
 }
 
 export interface JoinConfig {
-  /** A node of the cluster to join. */
+  /** `peer` is a node of the cluster to join. */
   readonly peer: { readonly address: string; readonly port: number };
   readonly token: string;
 }
 
-/** As the command line and the configuration file give them, by the key of the setting. */
+/**
+ * `NodeSettings` has the values as the command line and the configuration file give them, by the key of the setting.
+ */
 export type NodeSettings = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;

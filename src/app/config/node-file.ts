@@ -8,7 +8,9 @@ import { ConfigError } from "./config-error.ts";
 import type { NodeConfig } from "./node-config.ts";
 
 export interface NodeFile {
-  /** The version of the data directory: of this file, and of all files there that state none of their own. */
+  /**
+   * `format` is the version of the data directory: of this file, and of all files there that state none of their own.
+   */
   readonly format: number;
   readonly nodeName: string;
   readonly podCidr: string;
@@ -21,21 +23,24 @@ export interface NodeFile {
   /** `dataplane` says whether the node makes network devices and rules on its machine. */
   readonly dataplane: boolean;
   readonly server: string;
-  /** The folder of container logs. Absent until the first start after a restore. */
+  /** `podLogs` is the folder of container logs. It is absent until the first start after a restore. */
   readonly podLogs?: string;
-  /** CSI drivers mount volumes below it. Absent like `podLogs`. */
+  /** CSI drivers mount volumes below `driverDir`. It is absent when `podLogs` is. */
   readonly driverDir?: string;
-  /** Addresses of pods on this node, a range of each IP family with a comma. Absent until known, and with the simulated runtime. */
+  /**
+   * `nodePodCidr` has the addresses of this node's pods: a range of each IP family, joined by a comma. It is absent
+   * until it is known, and with the simulated runtime.
+   */
   readonly nodePodCidr?: string;
   readonly cluster: NodeFileCluster;
-  /** Endpoints of an external etcd. If they are absent, the store is embedded. */
+  /** `datastore` has the endpoints of an external etcd. If they are absent, the store is embedded. */
   readonly datastore?: readonly string[];
 }
 
 export interface NodeFileCluster {
   readonly clusterId: string;
   readonly role: "server" | "worker";
-  /** Raft member of a server; 0 for workers, and with an external etcd. */
+  /** `memberId` is the Raft member of a server. It is 0 for workers, and with an external etcd. */
   readonly memberId: number;
   /** This node was the first one of the cluster. */
   readonly isFounder: boolean;
@@ -43,9 +48,12 @@ export interface NodeFileCluster {
   readonly isRestored?: true;
   /** The settings are equal on all nodes of the cluster. */
   readonly settings: ClusterSettings;
-  /** The last known list of servers. */
+  /** `servers` is the last known list of servers. */
   readonly servers: readonly ServerAddress[];
-  /** `/etc/machine-id` at the first start. A copy of the data directory on another machine is refused. */
+  /**
+   * `machineId` is the content of `/etc/machine-id` at the first start. A copy of the data directory on another machine
+   * is refused.
+   */
   readonly machineId?: string;
   /** The node has left the cluster for good. */
   readonly hasLeft?: true;

@@ -18,7 +18,7 @@ export class NodeIdentity {
     return this.#file.cluster;
   }
 
-  /** It is undefined until the node has had pods. */
+  /** `podCidr` is undefined until the node has had pods. */
   get podCidr(): string | undefined {
     return this.#file.nodePodCidr;
   }

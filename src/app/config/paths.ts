@@ -4,10 +4,13 @@ import { join, resolve } from "node:path";
 
 export interface DataPaths {
   readonly root: string;
-  /** The kubeconfig of the administrator. Commands with `--data-dir` use it. */
+  /** `kubeconfig` is the kubeconfig of the administrator. Commands with `--data-dir` use it. */
   readonly kubeconfig: string;
   readonly pki: string;
-  /** The keys with which the store is encrypted. Not in `pki`, because backups contain that. */
+  /**
+   * `encryptionKeys` has the keys with which the store is encrypted. It is not in `pki`, because backups contain that
+   * folder.
+   */
   readonly encryptionKeys: string;
   readonly member: string;
   readonly kubelet: string;
@@ -20,15 +23,15 @@ export interface DataPaths {
   readonly providers: string;
   /** Servers write this file, unless `--audit-log-path` names another one. */
   readonly auditLog: string;
-  /** For the processes of this node, see processes/api-access.ts. */
+  /** The processes of this node reach the API at this socket. */
   readonly apiSocket: string;
   /** The HTTP proxy serves its metrics on this socket. */
   readonly ingressSocket: string;
-  /** The state and the programs of an upgrade that is under way. */
+  /** `upgrade` is the state and the programs of an upgrade that is under way. */
   readonly upgrade: string;
-  /** The program that this node ran before its last upgrade. */
+  /** `previousProgram` is the program that this node ran before its last upgrade. */
   readonly previousProgram: string;
-  /** See node-file.ts. */
+  /** node-file.ts describes this file. */
   readonly node: string;
 }
 
@@ -68,7 +71,7 @@ export const podLogsOf = (dataDirectory: string): string =>
 export const driverDirectoryOf = (dataDirectory: string): string =>
   resolve(dataDirectory) === systemDataDirectory ? usualDriverDirectory : join(resolve(dataDirectory), "kubelet");
 
-/** `/var/lib/kubun` as root, else below the home directory. */
+/** Returns `/var/lib/kubun` for root, and a folder below the home directory for other users. */
 export function defaultDataDirectory(): string {
   return process.getuid?.() === 0 ? systemDataDirectory : join(homedir(), ".local", "share", "kubun");
 }

@@ -75,7 +75,10 @@ export function hostAndPort(defaultPort: number): Read<{ readonly address: strin
   };
 }
 
-/** A node of a cluster, as `HOST[:PORT]`. The host is an IP address or a DNS name, whose last label is not a number. */
+/**
+ * Reads a node of a cluster, as `HOST[:PORT]`. The host is an IP address or a DNS name, whose last label is not a
+ * number.
+ */
 export const peerAddress: Read<{ readonly address: string; readonly port: number }> = (value, flag) => {
   const { host, port: portText = "6443" } = splitHostPort(value);
   if (isIp(host)) return { address: ip(host, flag), port: port(portText, flag) };
@@ -84,7 +87,10 @@ export const peerAddress: Read<{ readonly address: string; readonly port: number
   throw new ConfigError(`${flag} ${JSON.stringify(value)} is not a name or an address such as m1 or 192.0.2.1:6443`);
 };
 
-/** A range, or one of each IP family with a comma. `ipv6Prefixes`: the shortest and the longest prefix of an IPv6 range. */
+/**
+ * Reads a range, or one of each IP family with a comma. `ipv6Prefixes` are the shortest and the longest prefix of an
+ * IPv6 range.
+ */
 export function cidrOfEachFamily(ipv6Prefixes: readonly [number, number]): Read<string> {
   const prefixes = { IPv4: [8, 30], IPv6: ipv6Prefixes } as const;
   return (value, flag) => {
@@ -129,14 +135,13 @@ export function duration(minMs: number, maxMs = Infinity): Read<number> {
   };
 }
 
-/** The path of `unix:///path` or `/path`. */
+/** Returns the path of `unix:///path` or `/path`. */
 export const unixSocket: Read<string> = (value, flag) => {
   const path = value.replace(/^unix:\/\//, "");
   if (path.startsWith("/")) return path;
   throw new ConfigError(`${flag} ${JSON.stringify(value)} is not a socket such as unix:///run/crio/crio.sock`);
 };
 
-/** The content of the file. */
 export const file: Read<string> = (path, flag) => {
   try {
     return readFileSync(path, "utf8");
@@ -145,7 +150,7 @@ export const file: Read<string> = (path, flag) => {
   }
 };
 
-/** A path, `-` for standard output, or undefined for `off`. */
+/** Returns a path, `-` for standard output, or undefined for `off`. */
 export const fileToWrite: Read<string | undefined> = (path) =>
   path === "off" ? undefined : path === "-" ? path : resolve(path);
 

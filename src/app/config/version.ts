@@ -6,7 +6,9 @@ declare const KUBUN_COMMIT: string | undefined;
 
 export const kubunVersion = typeof KUBUN_VERSION === "string" ? KUBUN_VERSION : "0.0.0-dev";
 export const gitCommit = typeof KUBUN_COMMIT === "string" ? KUBUN_COMMIT : "unknown";
-/** The Kubernetes release whose API is served, with our version as build metadata (semver §10). */
+/**
+ * `kubernetesVersion` is the Kubernetes release whose API is served, with our version as build metadata (semver §10).
+ */
 export const kubernetesVersion = `${kubernetesTag}+kubun.${kubunVersion}`;
 /** The name is the one that Go and Kubernetes use. */
 export const architecture = process.arch === "x64" ? "amd64" : process.arch;
@@ -14,7 +16,7 @@ export const architecture = process.arch === "x64" ? "amd64" : process.arch;
 export const userAgentOf = (program: string): string => `${program}/${kubunVersion} (linux/${architecture})`;
 export const userAgent = userAgentOf("agent");
 
-/** `/version`, as k8s.io/apimachinery/pkg/version.Info. */
+/** `/version` answers with this k8s.io/apimachinery/pkg/version.Info. */
 export const versionInfo = {
   major: String(kubernetesRelease.major),
   minor: String(kubernetesRelease.minor),

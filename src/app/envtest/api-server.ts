@@ -21,7 +21,7 @@ import { controllerUser, localClient } from "../server/identities.ts";
 import type { Flags } from "./flags.ts";
 import * as read from "../config/read-flag.ts";
 
-/** kube-apiserver's names of the flags that `agent up` has, too. */
+/** `sharedFlags` has kube-apiserver's names of the flags that `agent up` has, too. */
 const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
   ...[
     ...Object.values<NodeFlag>({ ...accessFlags, ...auditFlags }),
@@ -35,7 +35,9 @@ const sharedFlags: ReadonlyMap<string, NodeFlag> = new Map([
   ["service-node-port-range", nodeFlags.nodePorts],
 ]);
 
-/** Flags that `serveApi` reads itself, or whose value is envtest's default and true here anyway. */
+/**
+ * `otherFlags` has the flags that `serveApi` reads itself, or whose value is envtest's default and true here anyway.
+ */
 const otherFlags = new Set(
   [
     "allow-privileged cert-dir client-ca-file etcd-servers tls-cert-file tls-private-key-file",

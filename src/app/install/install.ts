@@ -18,9 +18,9 @@ import { hasSystemd, isServiceActive, readJournal, systemctl } from "./systemd.t
 import { formatJoinOverride, formatUnit, installedFiles, joinFiles, programOfUnit, unitName } from "./unit.ts";
 
 export interface InstallRequest {
-  /** The flags of `agent up` and `agent join`. They are added to those of an earlier installation. */
+  /** `settings` are the flags of `agent up` and `agent join`. They are added to those of an earlier installation. */
   readonly settings: NodeSettings;
-  /** A node of the cluster to join. */
+  /** `peer` is a node of the cluster to join. */
   readonly peer?: string | undefined;
   readonly token?: string | undefined;
   /** The default is the folder where the program is installed, or else /usr/local/bin. */
@@ -33,7 +33,7 @@ export interface Installation {
   /** `joining` is absent unless the node has yet to join. */
   readonly joining: { readonly peer: string; readonly token: string } | undefined;
   readonly isNewNode: boolean;
-  /** The text of each file, by its path. */
+  /** `files` has the text of each file, by its path. */
   readonly files: ReadonlyMap<string, string>;
 }
 

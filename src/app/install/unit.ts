@@ -16,7 +16,7 @@ export const joinFiles = {
 
 export interface UnitOptions {
   readonly program: string;
-  /** `up` or `join`. A node that has joined never says `up`, which would found a cluster on an empty disk. */
+  /** A node that has joined never says `up`, which would found a cluster on an empty disk. */
   readonly command: "up" | "join";
   readonly dataDirectory: string;
 }
@@ -61,12 +61,12 @@ export const formatJoinOverride = (program: string, peer: string): string =>
 const commandLine = (...words: readonly string[]): string =>
   [...words, "--config", installedFiles.config].map(quote).join(" ");
 
-/** The program that a unit of `formatUnit` starts. Undefined for other units. */
+/** Returns the program that a unit of `formatUnit` starts, or undefined for other units. */
 export function programOfUnit(text: string): string | undefined {
   const [, quoted, plain] = /^# Written by "agent install".*^ExecStart=(?:("[^\n]*?[^\\]")|(\S+)) /ms.exec(text) ?? [];
   return plain ?? (quoted && (JSON.parse(quoted) as string).replaceAll("%%", "%"));
 }
 
-/** systemd.syntax(7). `%` begins a specifier. */
+/** Quotes a word as systemd.syntax(7) says. `%` begins a specifier. */
 const quote = (word: string): string =>
   /^[\w/.:@[\]-]+$/.test(word) ? word : JSON.stringify(word).replaceAll("%", "%%");

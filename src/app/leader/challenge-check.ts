@@ -27,7 +27,10 @@ export async function isAnswered(ports: IngressPorts, address: string, question:
   }
 }
 
-/** RFC 8555 §8.3. Unlike `fetch`, this uses no proxy of the environment. Reads only the first part of a long body. */
+/**
+ * Fetches the answer to a challenge (RFC 8555 §8.3), and reads only the first part of a long body. Unlike `fetch`, it
+ * uses no proxy of the environment.
+ */
 async function bodyAt(address: string, port: number, { host, token }: ChallengeQuestion, signal: AbortSignal) {
   const socket = connectTcp({ host: address, port });
   let received = "";
@@ -43,7 +46,7 @@ async function bodyAt(address: string, port: number, { host, token }: ChallengeQ
   return received.split("\r\n\r\n")[1];
 }
 
-/** RFC 8737 §3. DER. */
+/** Returns the certificate that answers a challenge (RFC 8737 §3), in DER. */
 async function certificateAt(address: string, port: number, host: string, signal: AbortSignal): Promise<Buffer> {
   const options = { servername: host, ALPNProtocols: ["acme-tls/1"], rejectUnauthorized: false };
   const socket = connect({ host: address, port, ...options }).on("error", () => undefined);

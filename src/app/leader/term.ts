@@ -2,8 +2,8 @@
 import type { LeaderKey } from "#store/mvcc/index.ts";
 import { defineSlot } from "../components/component.ts";
 
-/** It guards every write of these components: the store refuses the write once another server leads. */
+/** `leaderKey` guards every write of these components: the store refuses the write once another server leads. */
 export const leaderKey = defineSlot<LeaderKey>("the key of the leader");
 
-/** The controllers call it when they have done everything that they found at their start. */
+/** The controllers call `onSettled` when they have done everything that they found at their start. */
 export const onSettled = defineSlot<() => void>("the listener of the controllers");

@@ -17,18 +17,18 @@ export interface RecoveryReport {
   readonly dataDirectory: string;
   readonly nodeName: string;
   readonly clusterId: string;
-  /** The newest revision of this replica. */
+  /** `revision` is the newest revision of this replica. */
   readonly revision: number;
   readonly keys: number;
   /** Entries of the log that may not have been committed. They are kept. */
   readonly uncertainEntries: number;
-  /** Members of the old cluster, this one included. */
+  /** `members` counts the members of the old cluster, this one included. */
   readonly members: number;
-  /** Path of the old log. */
+  /** `kept` is the path of the old log. */
   readonly kept: string;
 }
 
-/** `isDry`: changes nothing. */
+/** With `isDry`, the recovery changes nothing. */
 export async function recoverNode(options: {
   readonly dataDirectory: string;
   readonly isDry: boolean;

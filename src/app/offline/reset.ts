@@ -27,7 +27,7 @@ export interface ResetOptions {
   readonly onStep?: (what: string) => void;
 }
 
-/** `nothing`: there was no such folder. */
+/** `nothing` means that there was no such folder. */
 export type ResetOutcome = "removed" | "nothing";
 
 export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {

@@ -8,7 +8,7 @@ import { dataPaths } from "../config/paths.ts";
 
 const validDays = 365;
 
-/** `agent kubeconfig`: signs a client certificate with the CA in the data directory. */
+/** Signs a client certificate with the CA in the data directory, for `agent kubeconfig`. */
 export async function issueKubeconfig(options: {
   readonly dataDirectory: string;
   readonly user: string;

@@ -27,7 +27,7 @@ export function findListener(port: number): PortOwner | undefined {
   return undefined;
 }
 
-/** ` by nginx (process 17)`, or nothing. */
+/** Returns ` by nginx (process 17)`, or an empty string. */
 export function describeOwner(owner: PortOwner | undefined): string {
   return owner ? ` by ${owner.command} (process ${owner.pid})` : "";
 }

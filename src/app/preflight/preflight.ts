@@ -31,7 +31,7 @@ export class PreflightError extends Error {
 export interface PreflightResult {
   /** The data directory was empty or absent. */
   readonly isFirstStart: boolean;
-  /** The topmost folder that was made for the data directory, if any. */
+  /** `made` is the topmost folder that was made for the data directory, if any. */
   readonly made: string | undefined;
   /** Allows another agent to use the devices and rules of this network namespace. */
   release(): void;
@@ -66,8 +66,8 @@ function isEmpty(path: string): boolean {
 }
 
 /**
- * The topmost folder that had to be made, if any. A node that exists also starts on a full disk: only so can it remove
- * images and logs, and the administrator delete pods.
+ * Returns the topmost folder that had to be made, if any. A node that exists also starts on a full disk: otherwise it
+ * could not remove images and logs, and the administrator could not delete pods.
  */
 function prepareDirectory(path: string, hasNode: boolean): string | undefined {
   let made: string | undefined;
@@ -156,7 +156,7 @@ export interface PortCheck {
   readonly needs: string;
 }
 
-/** The ports without which a node does not start. */
+/** Returns the ports without which a node does not start. */
 export function portsOf(config: NodeConfig): readonly PortCheck[] {
   const bind = bindAddress(config);
   const ports: PortCheck[] = [{ address: bind, port: config.apiPort, flag: "--api-port", needs: "the API server" }];

@@ -51,7 +51,7 @@ async function modeOf({ type, name, webhook }: Authorizer): Promise<Mode> {
 
 type ReviewServer = NonNullable<AccessSettings["authentication"]["webhook"]>["server"];
 
-/** The server of a kubeconfig. */
+/** Returns the server of a kubeconfig. */
 export async function reviewServer(path: string): Promise<ReviewServer> {
   const { connection, credentials } = await loadKubeconfig(path).catch((error: unknown) => {
     throw new ConfigError(`the kubeconfig ${path} of a webhook: ${(error as Error).message}`, { cause: error });

@@ -122,7 +122,7 @@ export const apiServer = defineComponent({
   },
 });
 
-/** It applies changes of the files of authentication and authorization. */
+/** `accessFiles` applies changes of the files of authentication and authorization. */
 export const accessFiles = defineComponent({
   name: "files of users and rights",
   runsIn: "agent",

@@ -75,7 +75,7 @@ function nextTime(schedule: string, afterMs: number): number {
   return nextTimeOrNone(schedule, afterMs) ?? Number.MAX_SAFE_INTEGER;
 }
 
-/** The CA keys and certificates, and node.json. */
+/** Returns the CA keys and certificates, and node.json. */
 function filesOf(paths: DataPaths): ReadonlyMap<string, Uint8Array> {
   const files = new Map<string, Uint8Array>();
   for (const name of readdirSync(paths.pki)) files.set(`pki/${name}`, readFileSync(join(paths.pki, name)));

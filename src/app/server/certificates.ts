@@ -42,7 +42,7 @@ export const firstAddresses = defineComponent({
   },
 });
 
-/** The names in the certificates follow from these. */
+/** The names in the certificates follow from these fields. */
 interface CertificateSubject {
   readonly world: World;
   readonly config: NodeConfig;

@@ -11,7 +11,10 @@ import { certificates } from "./certificates.ts";
 import { nodeRecords } from "./node-records.ts";
 import { store } from "./store.ts";
 
-/** These are the keys of the Kubernetes API and of the cluster. They can be read here, but only the API server changes them. */
+/**
+ * `readOnlyPrefixes` are the keys of the Kubernetes API and of the cluster. They can be read here, but only the API
+ * server changes them.
+ */
 const readOnlyPrefixes = ["/registry/", "/kubun/"];
 
 export const etcdApi = defineComponent({

@@ -29,7 +29,9 @@ export function controllerUser(name: string): UserInfo {
   return { username: `system:serviceaccount:kube-system:${name}`, groups: ["system:authenticated"] };
 }
 
-/** A client of the API server in this process. Its requests pass authorization and admission like all others. */
+/**
+ * Returns a client of the API server in this process. Its requests pass authorization and admission like all others.
+ */
 export function localClient(
   apiServer: Pick<ApiServer, "handle">,
   as: { readonly user: UserInfo; readonly userAgent: string; readonly leaderKey?: LeaderKey },

@@ -57,7 +57,7 @@ export const nodeRecords = defineComponent({
   },
 });
 
-/** It tells the cluster that this server serves the API, and at which addresses. */
+/** `registration` tells the cluster that this server serves the API, and at which addresses. */
 export const registration = defineComponent({
   name: "record of this server",
   runsIn: "agent",

@@ -20,7 +20,7 @@ import { certificates } from "./certificates.ts";
 
 export interface NodeStore {
   readonly storage: Storage;
-  /** It is absent with an external etcd. */
+  /** `member` is absent with an external etcd. */
   readonly member?: Member;
   /**
    * The removal of this member from the cluster ends the process, unless this was called before. The returned function

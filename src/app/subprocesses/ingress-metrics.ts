@@ -4,7 +4,7 @@ import type { Running } from "#lib/base/index.ts";
 
 const answerMsMax = 2_000;
 
-/** `socket`: a path in the data directory, which only its owner can enter. */
+/** `socket` is a path in the data directory, which only its owner can enter. */
 export function serveIngressMetrics(socket: string, format: () => string): Running {
   rmSync(socket, { force: true });
   const server = Bun.serve({ unix: socket, development: false, fetch: () => new Response(format()) });

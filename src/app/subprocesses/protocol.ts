@@ -12,7 +12,7 @@ import type { NodeCredentials } from "./api-access.ts";
 
 export const loadedMessage = "loaded";
 
-/** These are the methods of each subprocess, by the name in `agent part <name>`. */
+/** `SubprocessMethods` are the methods of each subprocess, by the name in `agent part <name>`. */
 export interface SubprocessMethods {
   readonly kubelet: KubeletMethods;
   readonly services: { readonly start: (setup: ServicesSetup) => Promise<void> };
@@ -38,7 +38,7 @@ export interface KubeletMethods {
    * has the same result.
    */
   readonly prepare: (podCidr: string) => Promise<readonly string[] | undefined>;
-  /** It follows `prepare`. */
+  /** `start` follows `prepare`. */
   readonly start: (setup: KubeletSetup) => Promise<void>;
   readonly useCertificates: (tls: NodeTls) => void;
   readonly callImages: (method: keyof ImageCommands, parameters: readonly unknown[]) => Promise<unknown>;
@@ -52,7 +52,7 @@ export interface KubeletSetup {
   readonly tls: NodeTls;
 }
 
-/** These are the certificates of port 10250. */
+/** `NodeTls` are the certificates of port 10250. */
 export interface NodeTls extends KubeletTls {
   /** With this certificate, the node asks other kubelets for images. */
   readonly client: KeyPair;

@@ -20,7 +20,7 @@ type Call<Methods> = <Name extends keyof Methods>(
 
 /** `Methods` are those that the subprocess has besides the common ones. */
 export class Subprocess<Methods> {
-  /** It resolves with the signal or the exit code, as text. */
+  /** `ended` resolves with the signal or the exit code, as text. */
   readonly ended: Promise<string>;
   readonly #process: Bun.Subprocess<"ignore", "inherit", "inherit">;
   readonly #clock: Clock;

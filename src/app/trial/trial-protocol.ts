@@ -6,7 +6,10 @@
  */
 export const trialVariable = "KUBUN_TRIAL";
 
-/** The exit code with which a program on trial says that it shall be installed. Any other end rejects it. */
+/**
+ * `provenExitCode` is the exit code with which a program on trial says that it shall be installed. Any other end
+ * rejects it.
+ */
 export const provenExitCode = 80;
 
 export const isOnTrial = process.env[trialVariable] === String(process.ppid);

@@ -12,13 +12,13 @@ export interface TrialOptions {
   readonly world: Pick<World, "clock" | "log">;
   /** The folder holds the state that names the program; see state.ts. */
   readonly folder: string;
-  /** The arguments of the program. */
+  /** `words` are the arguments of the program. */
   readonly words: readonly string[];
   /** Resolves when this process was told to stop. */
   readonly stopped: Promise<unknown>;
 }
 
-/** `installed`: the caller must now execute `program`. `rejected`: it must start the node again. */
+/** After `installed`, the caller must execute `program`. After `rejected`, it must start the node again. */
 export type TrialOutcome =
   { readonly type: "installed"; readonly program: string } | { readonly type: "rejected" | "stopped" };
 

@@ -49,7 +49,7 @@ export const workerAccess = defineComponent({
   },
 });
 
-/** It writes `node.json` and `kubelet.kubeconfig`. */
+/** `nodeFiles` writes `node.json` and `kubelet.kubeconfig`. */
 export const nodeFiles = defineComponent({
   name: "files of the node",
   runsIn: "agent",

@@ -28,7 +28,7 @@ export class ApiForwarder {
   readonly #options: ApiForwarderOptions;
   readonly #listener: Server;
   #upstreams: Upstream[];
-  /** Index of the server in use. */
+  /** `#current` is the index of the server in use. */
   #current = 0;
   #cancelCheck: Cancel | undefined;
   readonly #clients = new Set<Socket>();

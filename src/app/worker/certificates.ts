@@ -11,7 +11,7 @@ import { defineComponent, started, stoppedBy } from "../components/component.ts"
 import { localServer } from "../config/addresses.ts";
 import { apiPort } from "./api-port.ts";
 
-/** It renews the certificates that have ended while the node was off. */
+/** `certificates` renews the certificates that have ended while the node was off. */
 export const certificates = defineComponent({
   name: "certificates",
   runsIn: "agent",

@@ -45,7 +45,7 @@ function selectorOf(object: KubeObject): string | undefined {
 
 const defaultContainerAnnotation = "kubectl.kubernetes.io/default-container";
 
-/** All containers of the pod, in the order in which they start. */
+/** Returns all containers of the pod, in the order in which they start. */
 export function containersOf(pod: Pod): readonly Pick<Container, "name" | "stdin" | "tty">[] {
   const { initContainers = [], containers = [], ephemeralContainers = [] } = pod.spec ?? {};
   return [...initContainers, ...containers, ...ephemeralContainers];

@@ -11,7 +11,9 @@ export interface ReleaseOptions {
   readonly sha256?: string | undefined;
   /** Only the programs for these processors are taken from a folder. Undefined takes all. */
   readonly architectures: ReadonlySet<string> | undefined;
-  /** An empty private folder. The programs are copied there, so that they cannot change after their check. */
+  /**
+   * `folder` is an empty private folder. The programs are copied there, so that they cannot change after their check.
+   */
   readonly folder: string;
   readonly signal: AbortSignal;
   readonly onProgress: (text: string) => void;

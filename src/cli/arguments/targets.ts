@@ -8,7 +8,7 @@ import { pointInTime } from "./point-in-time.ts";
 
 export interface Target {
   readonly resource: DiscoveredResource;
-  /** If absent, the target is all objects of the kind. */
+  /** If `name` is absent, the target is all objects of the kind. */
   readonly name?: string;
 }
 
@@ -42,7 +42,6 @@ export interface Selection {
   readonly at?: string;
 }
 
-/** One object, with its namespace. */
 export interface ChosenObject {
   readonly resource: DiscoveredResource;
   readonly name: ObjectName;
@@ -82,12 +81,12 @@ export function namedObject(session: Pick<Session, "namespace">, target: NamedTa
   return target.resource.namespaced ? { name: target.name, namespace: session.namespace } : { name: target.name };
 }
 
-/** `pods/web-1`, for error messages. */
+/** Returns a name such as `pods/web-1`, for error messages. */
 export function displayName({ resource, name }: ChosenObject): string {
   return `${resourceName(resource)}/${name.name}`;
 }
 
-/** `pod/web-1`, for standard output. */
+/** Returns a name such as `pod/web-1`, for standard output. */
 export function shortName({ resource, name }: ChosenObject): string {
   return `${singularName(resource)}/${name.name}`;
 }

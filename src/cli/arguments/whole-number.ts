@@ -1,6 +1,6 @@
 import { UsageError } from "../errors.ts";
 
-/** The value of a flag that takes a whole number. */
+/** Returns the value of a flag that takes a whole number. */
 export function parseWholeNumber(flag: string, text: string, { min = 0, max = Number.MAX_SAFE_INTEGER } = {}): number {
   const value = Number(text);
   if (text.trim() !== "" && Number.isInteger(value) && value >= min && value <= max) return value;

@@ -23,14 +23,14 @@ export interface Change {
   readonly type?: Exclude<PatchType, "apply">;
   /** The patch holds only for the version that was read, for example because it replaces a list. */
   readonly needsSameVersion?: boolean;
-  /** The words behind the name of the object, such as `labeled`. */
+  /** `outcome` has the words behind the name of the object, such as `labeled`. */
   readonly outcome: string | ((result: KubeObject) => string);
 }
 
 export interface ChangeRequest {
   readonly objects: readonly ChosenObject[];
   readonly options: ChangeOptions;
-  /** The default of --field-manager. */
+  /** `manager` is the default of --field-manager. */
   readonly manager: string;
   /** `decide` is called again if another writer was faster. */
   readonly decide: (object: KubeObject) => Change;
@@ -86,7 +86,7 @@ export async function readObject({ client }: Session, chosen: ChosenObject, subr
   return (await (await client.raw(objectPath(chosen.resource, chosen.name, subresource))).json()) as KubeObject;
 }
 
-/** The objects of `-f`, or else those that the words and selectors name. */
+/** Returns the objects of `-f`, or else those that the words and selectors name. */
 export async function objectsToChange(
   io: Io,
   session: Session,

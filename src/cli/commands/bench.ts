@@ -29,7 +29,7 @@ import { type Progress, withProgress } from "../terminal/progress.ts";
 
 export interface BenchOptions {
   readonly output?: "table" | "json" | "yaml";
-  /** The directory of the store during the run. The speed of its disk is part of the result. */
+  /** `dir` is the directory of the store during the run. The speed of its disk is part of the result. */
   readonly dir?: string;
   readonly members?: string;
   /** `batches` is false with `--no-batches`. */

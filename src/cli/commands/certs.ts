@@ -72,7 +72,7 @@ interface CertificateView {
   readonly issued: string;
   readonly ends: string;
   readonly daysLeft: number;
-  /** The time at which the node renews the certificate. */
+  /** `renewal` is the time at which the node renews the certificate. */
   readonly renewal: string;
 }
 
@@ -115,7 +115,7 @@ export function viewOf({ nodes, replacements, warnings }: CertificateList, nowMs
   };
 }
 
-/** See lib/pki. */
+/** lib/pki renews certificates this many days before their end. */
 const renewBeforeDays = 60;
 const namesShownMax = 3;
 
@@ -206,7 +206,7 @@ function printRotations(io: Io, { replacements }: CertificateList): void {
   io.error('All nodes follow by themselves. "agent certs show --all" shows how far they are.\n');
 }
 
-/** Whole days, `30d`, or a duration. */
+/** Parses whole days, `30d`, or a duration. */
 function parseDays(text: string): number {
   const [, days] = /^(\d{1,5})d$/.exec(text) ?? [];
   const ms = days === undefined ? parseDuration(text) : Number(days) * dayMs;

@@ -57,7 +57,7 @@ export async function copy(io: Io, [source = "", destination = ""]: readonly str
     );
 }
 
-/** `[namespace/]pod:path`. A local path with a colon starts with `./` or `/`. */
+/** Parses `[namespace/]pod:path`. A local path with a colon starts with `./` or `/`. */
 function remoteOf(word: string) {
   const [, namespace, pod, path] = /^(?:([a-z0-9-]+)\/)?([a-z0-9][a-z0-9.-]*):(.*)$/s.exec(word) ?? [];
   return pod === undefined ? undefined : { namespace, pod, path: path || "." };

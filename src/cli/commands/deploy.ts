@@ -30,7 +30,6 @@ export interface DeployOptions extends ConnectionOptions, ApplicationFlags {
   readonly wait?: boolean;
 }
 
-/** What the steps of one run share. */
 interface Run {
   readonly io: Io;
   readonly session: Session;
@@ -206,14 +205,14 @@ async function awaitAnswer({ io, session, options }: Run, target: HttpsTarget, w
   return { text, isPublic: false };
 }
 
-/** `agent WORDS`, for the same cluster and namespace. */
+/** Returns `agent WORDS`, for the same cluster and namespace. */
 function commandOf({ options: { kubeconfig, context, namespace } }: Run, words: string): string {
   const flags = Object.entries({ "--kubeconfig": kubeconfig, "--context": context, "-n": namespace });
   const given = flags.flatMap(([flag, value]) => (value === undefined ? [] : [flag, shellWord(value)]));
   return asTyped(["agent", words, ...given].join(" "));
 }
 
-/** `agent certs ingress-ca` */
+/** Runs `agent certs ingress-ca` */
 export async function printIngressAuthority(io: Io, options: ConnectionOptions): Promise<void> {
   const certificate = await readIngressAuthority((await openSession(io, options)).client);
   if (certificate === undefined) throw new UsageError('the cluster has no Ingress yet; "agent deploy" creates one');

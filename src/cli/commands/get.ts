@@ -241,7 +241,7 @@ async function watchTable(io: Io, session: Session, target: Target, options: Get
     io.out(columns.format(rows, type));
 }
 
-/** The changes after `table`. When the server ends a watch, another one continues at the last version. */
+/** Returns the changes after `table`. When the server ends a watch, another one continues at the last version. */
 async function* changedRows(io: Io, session: Session, target: Target, table: Table, options: GetOptions) {
   const parameters = { watch: "true", allowWatchBookmarks: "true", ...(options.sortBy && { includeObject: "Object" }) };
   let resourceVersion = table.metadata.resourceVersion ?? "";

@@ -16,7 +16,7 @@ export interface HistoryOptions extends ConnectionOptions {
   readonly to?: string;
 }
 
-/** The limit of the server. */
+/** `versionsMax` is the limit of the server. */
 const versionsMax = 1000;
 const pathsShown = 3;
 

@@ -93,7 +93,7 @@ async function suggestDeploy(io: Io, reference: string | undefined, options: Ima
   io.error(deployAdvice(reference, await askAgent(agentOf(options), "listImages")));
 }
 
-/** The command that runs the image `reference`, which is among `images`. */
+/** Returns the command that runs the image `reference`, which is among `images`. */
 export function deployAdvice(reference: string, images: readonly Pick<ImageStatus, "repoTags" | "tcpPorts">[]): string {
   const tag = fullName(reference) ?? reference;
   const ports = images.find(({ repoTags }) => repoTags.includes(tag))?.tcpPorts ?? [];

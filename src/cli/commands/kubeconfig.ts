@@ -12,9 +12,7 @@ export interface KubeconfigCommandOptions {
 const adminUser = "kubernetes-admin";
 const adminGroup = "system:masters";
 
-/**
- * `agent kubeconfig`: signs a client certificate with the authority in the data directory, which only root can read.
- */
+/** `agent kubeconfig` signs a client certificate with the authority in the data directory, which only root can read. */
 export async function kubeconfig(io: Io, options: KubeconfigCommandOptions): Promise<void> {
   const { group, user } = options;
   if (user === undefined && group.length > 0) throw new UsageError("--group needs --user; add the name of the user");

@@ -20,7 +20,7 @@ export interface LogsOptions extends ConnectionOptions {
   readonly timestamps?: boolean;
 }
 
-/** The limit of parallel streams. Each needs a connection. */
+/** At most this many streams run in parallel. Each needs a connection. */
 const streamsMax = 50;
 /** As in kubectl, a selector shortens the log of each container to this many lines. */
 const selectorTailLines = "10";

@@ -1,6 +1,6 @@
 /**
- * `agent plan -f`: the nodes that the scheduler would choose for the pods of a manifest, and the pods that it would
- * preempt. `agent plan pod/x`: for each node, why the pod is not there. Both change nothing.
+ * `agent plan -f` shows the nodes that the scheduler would choose for the pods of a manifest, and the pods that it
+ * would preempt. `agent plan pod/x` says for each node why the pod is not there. Both change nothing.
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
@@ -62,7 +62,7 @@ const snapshotOf = ({ client }: Session) => takeSnapshot({ client, world: create
 
 interface PlannedOutcome extends PlannedPod {
   readonly pod: string;
-  /** The workload of the pod, if the workload has several pods. */
+  /** `of` is the workload of the pod, if the workload has several pods. */
   readonly of?: string;
   /** The pod already exists and is pending. It is part of the result if the manifest has new nodes. */
   readonly isWaiting?: true;

@@ -40,10 +40,10 @@ export interface ClusterStatus {
   readonly server: string;
   readonly version: string;
   readonly ready: boolean;
-  /** The failed checks of /readyz. */
+  /** `failing` has the failed checks of /readyz. */
   readonly failing: readonly string[];
   readonly nodes: readonly NodeLine[];
-  /** The lists that could not be read, so that their problems are unknown. */
+  /** `unread` has the lists that could not be read, so that their problems are unknown. */
   readonly unread: readonly string[];
   readonly pods: { readonly running: number; readonly total: number; readonly notReady: readonly PodLine[] };
 }
@@ -66,7 +66,7 @@ export interface Status {
   /** `node` is absent if this machine has no node, or --kubeconfig names another cluster. */
   readonly node?: NodeStatus;
   readonly cluster?: ClusterStatus;
-  /** The reason if `cluster` is absent. */
+  /** `problem` gives the reason if `cluster` is absent. */
   readonly problem?: string;
   readonly problems: readonly (Problem & { readonly what: string; readonly remedy: string })[];
 }

@@ -105,7 +105,7 @@ class Bundle {
     this.#files.set(file, () => formatData(this.redaction.withoutTraces(data), "json"));
   }
 
-  /** For texts that kubun or the kernel writes, and that quote no user. */
+  /** `addText` is for texts that kubun or the kernel writes, and that quote no user. */
   async addText(file: string, read: () => string | Promise<string>): Promise<void> {
     const text = await this.attempt(file, read);
     if (text !== undefined) this.#files.set(file, () => withoutCredentials(text));

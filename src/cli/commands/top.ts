@@ -17,7 +17,7 @@ export interface TopOptions extends ConnectionOptions {
   readonly output?: "table" | "json" | "yaml";
 }
 
-/** Time in ms since 1970, cores, bytes. */
+/** A point has the time in ms since 1970, the cores and the bytes. */
 type Point = readonly [number, number, number];
 
 /** The key is the name of a node, or `namespace/name`. */
@@ -97,7 +97,7 @@ async function usageSince(io: Io, { client }: Session, scope: Scope, sinceMs: nu
   return usages;
 }
 
-/** The chart, the mean and the maximum. Each bar shows the highest value of its time. */
+/** Returns the chart, the mean and the maximum. Each bar shows the highest value of its time. */
 function course(points: readonly Point[], field: 1 | 2, sinceMs: number): readonly string[] {
   const columnMs = Math.max(60_000, (Date.now() - sinceMs) / chartColumns);
   const columns = Array<number | undefined>(Math.ceil((Date.now() - sinceMs) / columnMs)).fill(undefined);

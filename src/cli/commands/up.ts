@@ -95,7 +95,7 @@ function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiO
   return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${asTyped("docker save IMAGE | agent image load -")}\n`;
 }
 
-/** `agent join`: a restart needs neither peer nor token; a first start needs both. */
+/** A restart of `agent join` needs neither peer nor token. A first start needs both. */
 export async function join(io: Io, peer: string | undefined, settings: NodeSettings): Promise<number> {
   const config = await resolveConfig(settings);
   if (readNodeFile(dataPaths(config.dataDirectory).node) !== undefined) return up(io, settings);

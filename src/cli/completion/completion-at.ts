@@ -7,19 +7,19 @@ export type CandidateSource =
   | { readonly type: "files" }
   | { readonly type: "namespaces" }
   | { readonly type: "images" }
-  /** A resource type such as `pods`, or an object such as `pods/web-1`. */
+  /** The word is a resource type such as `pods`, or an object such as `pods/web-1`. */
   | { readonly type: "resources" }
-  /** Names of one resource. */
+  /** The word is the name of an object of one resource. */
   | { readonly type: "names"; readonly resource: string }
   | { readonly type: "nothing" };
 
 export interface Completion {
   readonly source: CandidateSource;
-  /** The part of the word that is already typed. */
+  /** `typed` is the part of the word that is already typed. */
   readonly typed: string;
-  /** A prefix for every candidate: `--output=` if the shell treats flag and value as one word. */
+  /** `before` is a prefix for every candidate: `--output=` if the shell treats flag and value as one word. */
   readonly before: string;
-  /** The value of `-n` on the command line. */
+  /** `namespace` is the value of `-n` on the command line. */
   readonly namespace?: string;
   readonly kubeconfig?: string;
   readonly dataDir?: string;
@@ -64,7 +64,7 @@ class CommandLine {
   #command: Command;
   readonly #operands: string[] = [];
   readonly #values = new Map<string, string>();
-  /** The option whose value comes next. */
+  /** `pending` is the option whose value comes next. */
   pending: Option | undefined;
   /** `ended` is true after `--`. The words that follow are no flags. */
   ended = false;

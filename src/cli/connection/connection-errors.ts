@@ -6,7 +6,7 @@ export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
 }
 
-/** A server, and the kubeconfig that names it. */
+/** `Endpoint` is a server, and the kubeconfig that names it. */
 export interface Endpoint {
   readonly server: string;
   readonly kubeconfig: string;
@@ -76,7 +76,7 @@ function invalidCredentials({ kubeconfig, credentials }: Endpoint): string | und
 
 const printAnother = 'print a new kubeconfig with "agent kubeconfig" on a server of the cluster';
 
-/** The error for a response with status 401. */
+/** Returns the error for a response with status 401. */
 export function explainRefusal({ server, kubeconfig, credentials }: Endpoint): ConnectionError {
   if (!credentials.cert && !credentials.token) {
     return new ConnectionError(

@@ -83,7 +83,7 @@ function findSimilar(wanted: string, entries: readonly DiscoveredResource[]): st
   return best && best.distance <= Math.floor(wanted.length / 3) ? best.name : undefined;
 }
 
-/** The Levenshtein distance. */
+/** Returns the Levenshtein distance. */
 export function editDistance(a: string, b: string): number {
   let above = Array.from({ length: b.length + 1 }, (_, column) => column);
   for (let row = 1; row <= a.length; row += 1) {
@@ -101,7 +101,7 @@ function apiVersionOf(entry: DiscoveredResource): string {
   return entry.group === "" ? entry.version : `${entry.group}/${entry.version}`;
 }
 
-/** `pods`, `deployments.apps`: the name of a resource in kubectl's messages. */
+/** Returns `pods`, `deployments.apps`: the name of a resource in kubectl's messages. */
 export function resourceName(entry: DiscoveredResource): string {
   return entry.group === "" ? entry.plural : `${entry.plural}.${entry.group}`;
 }

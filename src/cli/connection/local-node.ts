@@ -28,13 +28,13 @@ export function locateNode<Options extends LocalNodeOptions>(options: Options) {
   return { dataDirectory, connection };
 }
 
-/** The first existing file of $KUBECONFIG, or else its first one. */
+/** Returns the first existing file of $KUBECONFIG, or else its first one. */
 export function listedKubeconfig(): string | undefined {
   const listed = (process.env.KUBECONFIG ?? "").split(":").filter((path) => path !== "");
   return listed.find((path) => existsSync(path)) ?? listed[0];
 }
 
-/** The data directory of the node whose administrator's kubeconfig this is. */
+/** Returns the data directory of the node whose administrator's kubeconfig this is. */
 export function writerOf(kubeconfig: string): string | undefined {
   const beside = dirname(resolve(kubeconfig));
   if (hasNode(beside)) return beside;

@@ -30,7 +30,7 @@ export interface Session {
   readonly server: string;
   readonly kubeconfig: string;
   readonly credentials: HttpsTransportOptions;
-  /** The resources of the server. They are read once, and again after `forgetCatalogue`. */
+  /** Returns the resources of the server. They are read once, and again after `forgetCatalogue`. */
   catalogue(): Promise<Catalogue>;
   forgetCatalogue(): void;
 }

@@ -9,7 +9,10 @@ import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
 
 export interface Extraction {
-  /** The file or folder that the container was asked for, without its parents. `.` for the contents of a folder. */
+  /**
+   * `name` is the file or folder that the container was asked for, without its parents. `.` for the contents of a
+   * folder.
+   */
   readonly name: string;
   /** `destination` is what `name` becomes. */
   readonly destination: string;

@@ -4,7 +4,7 @@ import { join, posix } from "node:path";
 import type { NewEntry } from "#lib/tar/index.ts";
 import { UsageError } from "../errors.ts";
 
-/** `path` and all below it, under the name `name`. Links stay links. Sockets and devices are left out. */
+/** Returns `path` and all below it, under the name `name`. Links stay links. Sockets and devices are left out. */
 export function* entriesOf(path: string, name: string): Iterable<NewEntry> {
   const stat = lstatSync(path);
   const mode = stat.mode & 0o777;

@@ -12,7 +12,7 @@ import { openWebSocket, UpgradeRefused, type WebSocketConnection } from "../conn
 import { SignIns } from "./sign-ins.ts";
 
 export interface LocalServerOptions {
-  /** `https://host:port` of the API server. */
+  /** `server` is `https://host:port` of the API server. */
   readonly server: string;
   readonly credentials: HttpsTransportOptions;
   /** With 0, the kernel chooses a free port. */
@@ -23,7 +23,7 @@ export interface LocalServerOptions {
 
 export interface LocalServer extends AsyncDisposable {
   readonly port: number;
-  /** An address that signs in one browser. The code is in the fragment, which browsers send to no server. */
+  /** Returns an address that signs in one browser. The code is in the fragment, which browsers send to no server. */
   newLink(namespace?: string): string;
 }
 

@@ -25,7 +25,7 @@ export class SignIns {
     this.#options = options;
   }
 
-  /** A code for one link. */
+  /** Returns a code for one link. */
   issue(nowMs: number): string {
     const code = this.#options.randomText();
     this.#codes.set(this.#options.hash(code), { endMs: nowMs + codeLifeMs });

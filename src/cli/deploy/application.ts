@@ -64,7 +64,7 @@ function hostsOf(name: string, { host, internal, port }: ApplicationFlags): read
   throw new UsageError(`--host takes a DNS name such as shop.example.com, not ${JSON.stringify(wrong)}`);
 }
 
-/** `NAME=VALUE`, or `NAME` for the value that it has here. */
+/** Parses `NAME=VALUE`, or `NAME` for the value that it has here. */
 function parseVariable(text: string): [string, string] {
   const [, name, given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   const value = name === undefined ? undefined : (given ?? process.env[name]);

@@ -49,7 +49,10 @@ export function awaitRollout(io: Io, session: Session, name: ObjectName, timeout
   });
 }
 
-/** The pods of an earlier, broken version tell nothing about this one. Undefined until the controller has seen it. */
+/**
+ * The pods of an earlier, broken version tell nothing about this one. Undefined until the controller has seen
+ * it.
+ */
 async function newestPods({ client }: Session, deployment: Deployment): Promise<readonly Pod[] | undefined> {
   const { name, namespace = "", generation = 0, annotations } = deployment.metadata;
   if ((deployment.status?.observedGeneration ?? 0) < generation) return undefined;
@@ -74,7 +77,7 @@ async function problemsOf(io: Io, { client }: Session, deployment: Deployment, p
   return findProblems(own, { nowMs: Date.now(), graceMs });
 }
 
-/** `1 Ready, 2 ContainerCreating` */
+/** Returns a text such as `1 Ready, 2 ContainerCreating` */
 function describePods(pods: readonly Pod[]): string {
   const isReady = ({ status }: Pod) => status?.containerStatuses?.every(({ ready }) => ready) ?? false;
   const groups = Map.groupBy(pods, (pod) => (isReady(pod) ? "Ready" : podSummary(pod).status));

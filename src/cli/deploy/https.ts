@@ -2,7 +2,10 @@
 import { request } from "node:https";
 import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
 
-/** The PEM of the authority that signs the certificates of hosts. Undefined before the first Ingress of the cluster. */
+/**
+ * Returns the PEM of the authority that signs the certificates of hosts, or undefined before the first Ingress of the
+ * cluster.
+ */
 export async function readIngressAuthority(client: Client): Promise<string | undefined> {
   const name = { namespace: "kube-system", name: "kubun-ingress-ca" };
   const encoded = (await ifFound(client.get(resourceReferences.secrets, name)))?.data?.["tls.crt"];

@@ -5,7 +5,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Line } from "./text.ts";
 
-/** Other objects whose data is part of the description. */
+/** `Related` has other objects whose data is part of the description. */
 export interface Related {
   readonly pods?: readonly Pod[];
   readonly replicaSets?: readonly ReplicaSet[];

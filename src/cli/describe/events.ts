@@ -2,7 +2,7 @@ import { formatHumanDuration } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { Line } from "./text.ts";
 
-/** The time at which the event happened last. */
+/** Returns the time at which the event happened last. */
 export function eventTimeMs(event: Event): number {
   const { series, lastTimestamp, eventTime, metadata } = event;
   return Date.parse(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? "") || 0;
@@ -21,7 +21,7 @@ export function eventsLine(events: readonly Event[], nowMs: number): Line {
   return ["Events", { type: "table", head: ["TYPE", "REASON", "AGE", "FROM", "MESSAGE"], rows }];
 }
 
-/** `5s`, `1s (x3 over 2m)` */
+/** Returns a text such as `5s`, `1s (x3 over 2m)` */
 function ageOf(event: Event, nowMs: number): string {
   const age = formatHumanDuration(nowMs - eventTimeMs(event));
   const count = event.series?.count ?? event.count ?? 1;

@@ -17,7 +17,7 @@ import { describeNode } from "./node.ts";
 import { specLines, templateLines, tolerationLines } from "./pod-spec.ts";
 import { annotationLines, conditionTable, fields, type Line, pairs, timeLine, title, type Value } from "./text.ts";
 
-/** Name, labels and annotations: the first lines of every description. */
+/** Returns name, labels and annotations: the first lines of every description. */
 export function headLines(object: KubeObject, nowMs: number): readonly Line[] {
   const { metadata } = object;
   const owner = controllerOf(object);

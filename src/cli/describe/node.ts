@@ -35,7 +35,7 @@ export const describeNode: Describer<Node> = (node, { lease, pods = [] }, nowMs)
   ];
 };
 
-/** Capacity and allocatable resources of the node, and the sum of its pods' requests. */
+/** Returns the capacity and allocatable resources of the node, and the sum of its pods' requests. */
 function resourceTable(node: Node, pods: readonly Pod[]): Value {
   const { allocatable = {}, capacity = {} } = node.status ?? {};
   const requests = pods.map(requestsOf);

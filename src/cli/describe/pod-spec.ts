@@ -103,7 +103,7 @@ function hasState(state: ContainerState | undefined): boolean {
   return state?.running !== undefined || state?.terminated !== undefined || state?.waiting !== undefined;
 }
 
-/** The state of a container, with its reason and start time. */
+/** Returns the state of a container, with its reason and start time. */
 export function stateLines(state: ContainerState, nowMs: number): readonly string[] {
   const { running, terminated, waiting } = state;
   if (running) return [`Running since ${timeLine(running.startedAt, nowMs) ?? "just now"}`];

@@ -2,13 +2,13 @@
 import { formatAge, formatHumanDuration, parseTime } from "#api/index.ts";
 import { formatTable } from "../output/table.ts";
 
-/** A name and its value. Lines without a value are not printed. */
+/** `Line` is a name and its value. Lines without a value are not printed. */
 export type Line = readonly [name: string, value: Value | undefined];
 
 export type Value =
   /** A string is printed on the same line as the name. */
   | string
-  /** One line each, the first on the same line as the name. An empty list is printed as `<none>`. */
+  /** Each element gets a line, the first on the same line as the name. An empty list is printed as `<none>`. */
   | readonly string[]
   /** A block is printed below the name, indented. */
   | Block;
@@ -72,7 +72,7 @@ export function pairs(map: Readonly<Record<string, string>> | undefined, separat
 }
 
 const annotationLengthMax = 140;
-/** Annotations that only programs read. They are not printed. */
+/** Only programs read these annotations, so they are not printed. */
 const hiddenAnnotations: ReadonlySet<string> = new Set(["kubectl.kubernetes.io/last-applied-configuration"]);
 
 export function annotationLines(annotations: Readonly<Record<string, string>> | undefined): readonly string[] {
@@ -83,7 +83,7 @@ export function annotationLines(annotations: Readonly<Record<string, string>> | 
   });
 }
 
-/** `2026-11-22T10:00:00Z (5m ago)`; undefined when there is no such time. */
+/** Returns a text such as `2026-11-22T10:00:00Z (5m ago)`, or undefined if there is no such time. */
 export function timeLine(time: string | undefined, nowMs: number): string | undefined {
   const ms = parseTime(time);
   return ms === undefined ? undefined : `${time} (${formatHumanDuration(nowMs - ms)} ago)`;

@@ -15,7 +15,7 @@ export interface StateRequest {
 
 export interface ReadState {
   readonly state: ClusterState;
-  /** The errors of the lists that could not be read. */
+  /** `errors` has the errors of the lists that could not be read. */
   readonly errors: ReadonlyMap<Key, unknown>;
   /** The members say that the store has no leader. Requests that need one would only wait. */
   readonly isLeaderless: boolean;

@@ -1,13 +1,13 @@
 /**
  * Removes secrets from what `agent support` packs, in three steps (docs/decisions/0073). Fields that can hold a secret
- * lose their values. Messages and logs lose every text that was such a value. All texts lose what looks like a credential.
- * Pure.
+ * lose their values. Messages and logs lose every text that was such a value. All texts lose what looks like a
+ * credential.
  */
 import { isJsonObject } from "#lib/base/index.ts";
 
 const removed = "[removed]";
 
-/** Fields whose content users choose freely. Their keys stay. */
+/** Users choose the content of these fields freely. Their keys stay. */
 const freeFields = new Set([
   "data",
   "stringData",
@@ -22,7 +22,7 @@ const freeFields = new Set([
   "repository",
   "caBundle",
 ]);
-/** Lists of `{ name, value }`. */
+/** These fields are lists of `{ name, value }`. */
 const namedValues = new Set(["env", "httpHeaders"]);
 const harmlessAnnotations =
   /^(deployment\.kubernetes\.io\/|(pv|volume|volumes|storageclass|ingressclass)\.kubernetes\.io\/|kubun\.dev\/(?!acme-)|kubernetes\.io\/(config\.(mirror|source)|service-account\.name)$)/;
@@ -45,7 +45,7 @@ const credentials: readonly RegExp[] = [
 type Span = readonly [start: number, end: number];
 
 export class Redaction {
-  /** The removed values, by their first characters. */
+  /** `#values` has the removed values, by their first characters. */
   readonly #values = new Map<string, Set<string>>();
 
   /** Returns a copy without the values of free fields, and remembers the values. Call it for all objects before `text`. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { collectionPath, resourceReferences as kinds } from "#api/client/index.ts";
 import { dataPaths } from "#app/index.ts";
 
-/** No custom resources: their fields are unknown, so their secrets are, too. */
+/** Custom resources are left out: their fields are unknown, so their secrets are, too. */
 export const objectSources = Object.fromEntries(
   (
     [
@@ -89,7 +89,7 @@ export function logSources(
 
 const logBytesMax = 4 * 2 ** 20;
 
-/** Whole lines only: the rest of a line that was cut could be the rest of a secret. */
+/** Returns whole lines only, because the rest of a line that was cut could be the rest of a secret. */
 function tailOf(path: string): string {
   const file = openSync(path, "r");
   try {

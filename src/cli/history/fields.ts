@@ -1,6 +1,4 @@
-/**
- * Compares versions of an object field by field: changes, and for each field the version and manager that set it. Pure.
- */
+/** Compares versions of an object field by field: changes, and for each field the version and manager that set it.  */
 import { type FieldSet, hasChangedField, type KubeObject } from "#api/index.ts";
 import type { ManagedFieldsEntry } from "#api/types/meta.v1.ts";
 
@@ -24,9 +22,9 @@ export interface BlamedField {
   readonly by: string;
 }
 
-/** Metadata that the server updates with every change. */
+/** The server updates this metadata with every change. */
 const hiddenFields = new Set(["metadata.managedFields", "metadata.resourceVersion", "metadata.generation"]);
-/** Fields that can identify the elements of a list. The first one with different values in all elements is used. */
+/** These fields can identify the elements of a list. The first one with different values in all elements is used. */
 const identities = ["name", "type", "key", "containerPort", "port", "ip", "uid"];
 
 /** Returns the values by path, in the order of the object. Example: `spec.containers[name=web].image`. */

@@ -41,7 +41,7 @@ export function nameOf(object: KubeObject): string {
 
 export type DryRun = "none" | "client" | "server";
 
-/** The note that kubectl appends to the result of a dry run. */
+/** Returns the note that kubectl appends to the result of a dry run. */
 export function dryRunNote(dryRun: DryRun = "none"): string {
   return { none: "", client: " (dry run)", server: " (server dry run)" }[dryRun];
 }

@@ -2,7 +2,10 @@
 
 const columns = 100;
 
-/** One line without control characters. Texts of other users could otherwise move the cursor, or imitate our lines. */
+/**
+ * Returns one line without control characters. Texts of other users could otherwise move the cursor, or imitate our
+ * lines.
+ */
 export function oneLine(text: string): string {
   return text.replaceAll(/\s*\n\s*/g, " ").replaceAll(/\p{Cc}/gu, "");
 }
@@ -14,14 +17,17 @@ export function paragraph(head: string, text: string): string {
   return `${head}${lines.join(`\n${" ".repeat(head.length)}`)}\n`;
 }
 
-/** A command as this user must type it: with `sudo`, and with a path such as `dist/agent`, if the present one has them. */
+/**
+ * Returns a command as this user must type it: with `sudo`, and with a path such as `dist/agent`, if the present one
+ * has them.
+ */
 export function asTyped(command: string): string {
   const path = /^[^/].*\/agent$/.test(process.argv0) ? shellWord(process.argv0) : "agent";
   const program = process.env["SUDO_USER"] ? `sudo ${path}` : path;
   return command.replace(/(?<=^|\| )agent(?= )/g, () => program);
 }
 
-/** A word for a shell. */
+/** Quotes a word for a shell. */
 export function shellWord(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

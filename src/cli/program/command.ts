@@ -31,7 +31,7 @@ export class AgentCommand extends Command {
       .showHelpAfterError(`Run "${path} --help" for its flags and examples.`) as AgentCommand;
   }
 
-  /** The full name of the command, such as `agent rollout status`. */
+  /** Returns the full name of the command, such as `agent rollout status`. */
   path(): string {
     return this.parent instanceof AgentCommand ? `${this.parent.path()} ${this.name()}` : this.name();
   }
@@ -88,7 +88,7 @@ export class AgentCommand extends Command {
   }
 }
 
-/** The accepted words by parser of an option, for completion. */
+/** `choicesOf` has the accepted words by parser of an option, for completion. */
 export const choicesOf = new WeakMap<object, readonly string[]>();
 
 function oneOf(flags: string, words: readonly string[]): (value: string) => string {

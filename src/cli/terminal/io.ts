@@ -6,7 +6,7 @@ export interface Io {
   readonly write: (bytes: Uint8Array, to?: "stdout" | "stderr") => Promise<void>;
   /** Standard error is a terminal, so progress can be shown there. */
   readonly interactive: boolean;
-  /** Present if standard output is a terminal that can move its cursor. */
+  /** `screen` is present if standard output is a terminal that can move its cursor. */
   readonly screen?: () => ScreenSize;
   /** Standard input and standard error are terminals, so questions can be asked. */
   readonly canAsk: boolean;
@@ -24,7 +24,7 @@ export interface ScreenSize {
   readonly columns: number;
 }
 
-/** The exit code that shells report for a program that SIGPIPE ended. */
+/** `exitCodeBrokenPipe` is the exit code that shells report for a program that SIGPIPE ended. */
 const exitCodeBrokenPipe = 141;
 
 export function processIo(): Io {

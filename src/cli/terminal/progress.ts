@@ -12,11 +12,11 @@ export interface Progress {
   readonly update: (text: string) => void;
   /** Prints to standard output after removing the line. */
   readonly out: (text: string) => void;
-  /** Likewise to standard error. */
+  /** `error` does the same on standard error. */
   readonly error: (text: string) => void;
 }
 
-/** The `error` functions of the terminals that have a line. */
+/** `busy` has the `error` functions of the terminals that have a line. */
 const busy = new WeakSet<Io["error"]>();
 
 /** Shows `text` while `work` runs, if standard error is a terminal. Work inside of other work has no line of its own. */

@@ -3,7 +3,7 @@ import type { Io } from "./io.ts";
 
 export interface BufferIo {
   readonly io: Io;
-  /** Standard output so far. */
+  /** Returns what was written to standard output so far. */
   text(): string;
   errors(): string;
 }

@@ -35,7 +35,7 @@ const isUsedOutside: Readonly<Record<AuthorityName, boolean>> = {
 const overlapDefaultMs = 25 * 3_600_000;
 const overlapMsMax = 365 * 86_400_000;
 
-/** Body: the names of the authorities, and how long the former ones stay trusted. */
+/** The body has the names of the authorities, and how long the former ones stay trusted. */
 export async function rotateAuthorities(call: ClusterCall): Promise<Response> {
   const { storage, world } = call;
   const body = await readJson(call);
@@ -68,7 +68,9 @@ export async function rotateAuthorities(call: ClusterCall): Promise<Response> {
   return listCertificates(call);
 }
 
-/** Body: `without`, nodes that need not follow, and `overlapMs`. Changes the rotations that are under way. */
+/**
+ * Changes the rotations that are under way. The body has `without`, the nodes that need not follow, and `overlapMs`.
+ */
 export async function hurryRotations(call: ClusterCall): Promise<Response> {
   const body = await readJson(call);
   const overlapMs = readOverlap(body);

@@ -22,11 +22,11 @@ export interface ClusterContext {
   readonly member: Member | undefined;
   readonly join: JoinService;
   readonly families: readonly IpFamily[];
-  /** Its fields change when certificates are renewed. */
+  /** The fields of `pki` change when certificates are renewed. */
   readonly pki: ClusterPki;
   readonly serverFiles: () => Promotion["files"];
   readonly workerFiles: (record: NodeRecord & { readonly keys: WorkerKeys }) => Promise<Renewal["files"]>;
-  /** It is undefined if this server takes no part in upgrades. */
+  /** `binaries` is undefined if this server takes no part in upgrades. */
   readonly binaries: BinaryStore | undefined;
   /** The client acts as an administrator. */
   readonly client: Client;
@@ -42,12 +42,12 @@ export async function readJson({ request }: ClusterCall): Promise<Record<string,
     const value: unknown = JSON.parse(text === "" ? "{}" : text);
     if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
   } catch {
-    // Refused below.
+    // The body is refused below.
   }
   throw badRequest("the body of the request must be a JSON object");
 }
 
-/** Name of the node that calls; undefined when the caller is no node. */
+/** Returns the name of the node that calls, or undefined if the caller is no node. */
 export function callingNode({ request }: ClusterCall): string | undefined {
   return /^system:node:(.+)$/.exec(request.user.username)?.[1];
 }

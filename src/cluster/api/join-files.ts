@@ -46,8 +46,8 @@ export async function workerFiles(
 }
 
 /**
- * The keys of all authorities, so that a server can issue every certificate of the cluster, and the keys that encrypt the
- * store.
+ * Returns the keys of all authorities, so that a server can issue every certificate of the cluster, and the keys that
+ * encrypt the store.
  */
 export function serverFiles(pki: ClusterPki, encryptionKeys: string): JoinAnswer["files"] {
   return { ...inPkiFolder(authorityFiles(pki)), "encryption.keys": encryptionKeys };

@@ -61,11 +61,11 @@ const route = createRouter(routes, () => {
 export interface ClusterApiOptions {
   readonly world: World;
   readonly storage: Storage;
-  /** It is undefined with an external etcd. */
+  /** `member` is undefined with an external etcd. */
   readonly member: Member | undefined;
   /** The client acts as an administrator. */
   readonly client: Client;
-  /** Its fields change when certificates are renewed. */
+  /** The fields of `pki` change when certificates are renewed. */
   readonly pki: ClusterPki;
   readonly clusterId: string;
   readonly settings: ClusterSettings;
@@ -75,7 +75,7 @@ export interface ClusterApiOptions {
   readonly nodeState: (name: string) => Promise<NodeState>;
   /** Returns the text of the file `encryption.keys`, which a new server needs. */
   readonly readEncryptionKeys: () => string;
-  /** It is undefined if this server takes no part in upgrades. */
+  /** `binaries` is undefined if this server takes no part in upgrades. */
   readonly binaries: BinaryStore | undefined;
 }
 

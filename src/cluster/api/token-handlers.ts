@@ -24,7 +24,7 @@ export interface TokenInfo {
   /** `uses` says how many machines have joined with it, and may. A limit of 0 allows any number. */
   readonly uses: number;
   readonly usesMax: number;
-  /** The last machine that joined, and when; empty when it was not used. */
+  /** `lastUsed` names the last machine that joined, and when. It is empty for an unused token. */
   readonly lastUsed: string;
   readonly lastUsedBy: string;
 }

@@ -23,7 +23,7 @@ import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts
 import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound, readJson } from "./cluster-call.ts";
 
 export interface UpgradeStatus {
-  /** The last one. */
+  /** `upgrade` is the latest upgrade. */
   readonly upgrade?: Upgrade | undefined;
   /** The nodes are in the order in which they are upgraded. */
   readonly nodes: readonly ObservedNode[];
@@ -123,7 +123,10 @@ export async function abortUpgrade(call: ClusterCall): Promise<Response> {
   }
 }
 
-/** `?offset=&size=`, in bytes. The answer says where to go on, so an upload survives lost and repeated requests. */
+/**
+ * The query has `offset` and `size`, in bytes. The answer says where to go on, so an upload survives lost and repeated
+ * requests.
+ */
 export async function uploadBinary(call: ClusterCall, sha256: string): Promise<Response> {
   const offset = bytesParameter(call, "offset");
   const sizeBytes = bytesParameter(call, "size");
@@ -136,7 +139,7 @@ export async function uploadBinary(call: ClusterCall, sha256: string): Promise<R
   return Response.json({ receivedBytes });
 }
 
-/** One piece of a program of the present upgrade, from `?offset=`. */
+/** Sends one piece of a program of the present upgrade, from `?offset=`. */
 export async function sendBinary(call: ClusterCall, sha256: string): Promise<Response> {
   const { upgrade } = await readUpgrade(call.storage, true);
   const isListed = isUnderWay(upgrade) && upgrade.binaries.some((binary) => binary.sha256 === sha256);

@@ -24,15 +24,15 @@ export interface RotationStatus {
   readonly authority: AuthorityName;
   readonly step: RotationStep;
   readonly started: string;
-  /** Until then, programs may use the former authority. Empty when the step does not wait for a time. */
+  /** Until `overlapEnds`, programs may use the former authority. It is empty when the step does not wait for a time. */
   readonly overlapEnds: string;
-  /** The nodes that have not followed yet. */
+  /** `waitingFor` lists the nodes that have not followed yet. */
   readonly waitingFor: readonly string[];
-  /** The nodes that need not follow. */
+  /** `without` lists the nodes that need not follow. */
   readonly without: readonly string[];
 }
 
-/** `serializable`: from this replica alone. */
+/** With `serializable`, only this replica is read. */
 export async function readCertificateList(
   storage: Storage,
   { nowMs, serializable = false }: { readonly nowMs: number; readonly serializable?: boolean },

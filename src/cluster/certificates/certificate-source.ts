@@ -5,7 +5,7 @@ import { followRotations } from "./rotation-proofs.ts";
 export interface CertificateSource {
   /** The answer is not authenticated, so a caller trusts only what `followRotations` finds in it. */
   authorities(): Promise<PublicAuthorities>;
-  /** `trusted`: certificates of `ca`, PEM. Their successors are trusted, too. */
+  /** `trusted` has certificates of `ca`, in PEM. Their successors are trusted, too. */
   renew(request: RenewalRequest, trusted: string): Promise<Renewal>;
 }
 

@@ -5,9 +5,9 @@ import type { ClusterPki } from "#lib/pki/index.ts";
 type Field = keyof ClusterPki;
 
 export class LiveCertificates {
-  /** The fields change. Read them when they are used. */
+  /** The fields of `pki` change, so read them when they are used. */
   readonly pki: ClusterPki;
-  /** Authorities that are no longer trusted, PEM. Changes, too. */
+  /** `replaced` has the authorities that are no longer trusted, in PEM. It changes, too. */
   readonly replaced = new Set<string>();
   readonly #followers = new Set<{ readonly fields: readonly Field[]; readonly onChange: () => void }>();
 

@@ -24,12 +24,12 @@ import {
 import type { CertificateSource } from "./certificate-source.ts";
 import { describeNode } from "./node-certificates.ts";
 
-/** Interval between checks, which also find out about new authorities. */
+/** `workerPeriodMs` is the interval between checks, which also find out about new authorities. */
 const workerPeriodMs = 15_000;
 
 /** With these keys, a node asks the cluster to let it join. */
 export interface JoiningKeys {
-  /** The public keys. */
+  /** `keys` has the public keys. */
   readonly keys: WorkerKeys;
   /** No earlier attempt to join has used the keys. */
   readonly areNew: boolean;
@@ -67,7 +67,7 @@ export interface WorkerCertificates {
   readonly world: Pick<World, "clock" | "log">;
   readonly nodeName: string;
   readonly folder: PkiFolder;
-  /** The servers, behind the API port of this node. */
+  /** `source` reaches the servers, behind the API port of this node. */
   readonly source: CertificateSource;
 }
 

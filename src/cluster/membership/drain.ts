@@ -61,7 +61,7 @@ async function evict(client: Client, { metadata }: Pod): Promise<void> {
   try {
     await client.createSubresource(resourceReferences.pods, { name: name!, namespace }, "eviction", eviction);
   } catch (error) {
-    // TooManyRequests: the disruption budget does not allow it yet. The next round tries again.
+    // TooManyRequests means that the disruption budget does not allow it yet. The next round tries again.
     if (!isReason(error, "NotFound", "TooManyRequests", "Conflict")) throw error;
   }
 }

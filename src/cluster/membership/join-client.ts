@@ -18,7 +18,7 @@ const retryMs = 250;
 
 export interface JoinOptions {
   readonly world: Pick<World, "clock">;
-  /** This is any node of the cluster. */
+  /** `peer` is any node of the cluster. */
   readonly peer: { readonly address: string; readonly port: number };
   /** The text is the one that `agent token create` has printed. */
   readonly token: string;
@@ -77,7 +77,7 @@ async function fetchAuthorities(clock: Clock, url: string): Promise<PublicAuthor
   return answer;
 }
 
-/** The authority with this hash, and its successors; empty when there is none. */
+/** Returns the authority with this hash, and its successors; empty when there is none. */
 function trustedBy(hash: string, { authorities, successions }: PublicAuthorities): string {
   const all = [...splitPem(authorities.ca!.trusted), ...successions.map(({ before }) => before)];
   const named = all.find((pem) => fingerprintOf(pem) === hash);

@@ -7,15 +7,15 @@ import { clusterPaths } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 
 export interface LeaveRequest {
-  /** Time for evictions. Pods that are left afterwards are deleted. */
+  /** `drainTimeoutMs` is the time for evictions. Pods that are left afterwards are deleted. */
   readonly drainTimeoutMs: number;
 }
 
-/** What a leaving node asks of a server; see `leaveNode` in cluster/api. */
+/** `LeaveStep` is what a leaving node asks of a server; see `leaveNode` in cluster/api. */
 export type LeaveStep = { readonly step: "drain"; readonly timeoutMs: number } | { readonly step: "forget" };
 
 export interface LeaveAnswer {
-  /** Pods that could not be evicted in time. */
+  /** `left` lists the pods that could not be evicted in time. */
   readonly left: readonly string[];
 }
 
@@ -24,7 +24,10 @@ export interface LeaveOptions {
   readonly stopKubelet: () => Promise<void>;
   /** Acts as this node. */
   readonly client: Client;
-  /** It is absent on workers, and with an external etcd. `isRemoved` says whether the leader has removed the member. */
+  /**
+   * `replica` is absent on workers, and with an external etcd. `isRemoved` says whether the leader has removed the
+   * member.
+   */
   readonly replica?: { readonly member: Member; readonly isRemoved: () => boolean } | undefined;
 }
 

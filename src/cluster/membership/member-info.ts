@@ -2,7 +2,7 @@ import { type NodeRecord, readNodes } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 
-/** A node as `agent member list` and `agent status` show it. */
+/** `MemberInfo` is a node as `agent member list` and `agent status` show it. */
 export interface MemberInfo {
   readonly name: string;
   readonly id: string;
@@ -11,17 +11,17 @@ export interface MemberInfo {
   readonly peerAddress: string;
   readonly address: string;
   readonly zone: string;
-  /** Entries that this member lacks. Absent if no leader answers, as `isActive`. */
+  /** `behind` counts the entries that this member lacks. Like `isActive`, it is absent if no leader answers. */
   readonly behind?: number;
   readonly isActive?: boolean;
   /**
-   * Log entries that the disk of this member has lost after confirming them, as far as the asked server has noticed
-   * since its start. The field is absent if there are none.
+   * `lostEntries` counts the log entries that the disk of this member has lost after confirming them, as far as the
+   * asked server has noticed since its start. The field is absent if there are none.
    */
   readonly lostEntries?: number;
 }
 
-/** `member`: the Raft member of this server, which knows the configuration and asks the leader for the rest. */
+/** `member` is the Raft member of this server, which knows the configuration and asks the leader for the rest. */
 export async function readMemberInfos(storage: Storage, member: Member | undefined): Promise<readonly MemberInfo[]> {
   const records = await readNodes(storage, true);
   const known = await member?.followers().catch(() => undefined);

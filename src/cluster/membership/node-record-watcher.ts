@@ -6,7 +6,7 @@ import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
 export interface NodeRecordWatcherOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly storage: Storage;
-  /** One call at a time. */
+  /** Calls of `onNodes` do not overlap. */
   readonly onNodes: (nodes: readonly NodeRecord[]) => Promise<void>;
 }
 
@@ -25,7 +25,7 @@ export class NodeRecordWatcher {
     this.#options = options;
   }
 
-  /** The records that were passed on last. */
+  /** Returns the records that were passed on last. */
   get nodes(): readonly NodeRecord[] {
     return this.#nodes;
   }

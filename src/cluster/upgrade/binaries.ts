@@ -6,7 +6,7 @@ import { kubernetesRelease } from "#api/index.ts";
 import { errorMessage, formatConflicts, formats, type FormatTable } from "#lib/base/index.ts";
 import { type Binary, ChecksumError } from "./records.ts";
 
-/** Below the limit for the body of a request. */
+/** A piece stays below the limit for the body of a request. */
 export const pieceBytes = 2 * 1024 * 1024;
 
 export async function sha256OfFile(path: string): Promise<string> {
@@ -75,7 +75,7 @@ export async function architectureOfFile(path: string): Promise<string | undefin
   return isElf ? machines[header.readUInt16LE(18)] : undefined;
 }
 
-/** The output of `agent version -o json`. */
+/** `ProgramVersion` is the output of `agent version -o json`. */
 export interface ProgramVersion {
   readonly kubun: string;
   readonly kubernetes: string;

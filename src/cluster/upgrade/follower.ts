@@ -13,13 +13,13 @@ import { readState, statePath, type UpgradeState, uploadFolder, withProblem, wri
 /** A binary on trial ends as `proven`, and is then installed, or as `rejected`. */
 export type TrialEnd = "proven" | "rejected";
 
-/** The binary that this process runs. */
+/** `RunningBinary` is the binary that this process runs. */
 export interface RunningBinary {
   /** Reports show this text. */
   readonly version: string;
-  /** Go's name of the processor, such as `amd64`. */
+  /** `architecture` is Go's name of the processor, such as `amd64`. */
   readonly architecture: string;
-  /** It is false if Bun runs the sources. */
+  /** `isCompiled` is false if Bun runs the sources. */
   readonly isCompiled: boolean;
   /** The binary is not installed yet, and the former one watches it. */
   readonly isOnTrial: boolean;
@@ -35,7 +35,7 @@ export interface FollowerOptions {
   readonly isServer: boolean;
   /** Acts as this node. */
   readonly client: Client;
-  /** One for each other server. */
+  /** Returns a client for each other server. */
   readonly servers: () => readonly Client[];
   /** Returns the name of a subprocess that had to be replaced, if there is one. */
   readonly failedSubprocess: () => string | undefined;
@@ -43,7 +43,7 @@ export interface FollowerOptions {
   readonly stopNode: (why: "trial" | TrialEnd) => void;
 }
 
-/** Also when the file was replaced since the start. */
+/** This path leads to the running program even if its file was replaced since the start. */
 const runningProgram = "/proc/self/exe";
 /** The checksum of `runningProgram` is kept. A node that is left out of an upgrade hears of it again and again. */
 let knownSha256: string | undefined;
@@ -225,7 +225,7 @@ export class Follower {
     return this.#stop("trial");
   }
 
-  /** `names`: files of the upgrade's folder. Uploads stay: they belong to the next upgrade. */
+  /** `names` are files of the upgrade's folder. Uploads stay: they belong to the next upgrade. */
   #cleanUp(names: readonly string[]): void {
     const state = this.#state;
     const staged = state ? [this.#stagedPath(state, "old"), this.#stagedPath(state, "new")] : [];

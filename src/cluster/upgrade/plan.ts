@@ -11,7 +11,7 @@ export interface UpgradeNode {
 
 /** An upgrade that makes no progress for this long ends, so that it does not go on days later. */
 export const waitMsMax = 10 * 60_000;
-/** The time for a node to notice an instruction, and to stop. */
+/** `noticeMs` is the time for a node to notice an instruction, and to stop. */
 export const noticeMs = 60_000;
 
 export class UpgradePlanner {

@@ -14,15 +14,15 @@ export interface Binary {
   readonly sizeBytes: number;
 }
 
-/** The program that a node ran when the upgrade began, or the one that the upgrade brings. */
+/** `Side` is the program that a node ran when the upgrade began, or the one that the upgrade brings. */
 export type Side = "old" | "new";
 
-/** What an administrator asks for. */
+/** `UpgradeRequest` is what an administrator asks for. */
 export interface UpgradeRequest {
   readonly binaries: readonly Binary[];
-  /** Nodes that are left out, and whose health does not count. */
+  /** `without` lists the nodes that are left out, and whose health does not count. */
   readonly without: readonly string[];
-  /** The time in which a node must become healthy on another program. */
+  /** `timeoutMs` is the time in which a node must become healthy on another program. */
   readonly timeoutMs: number;
   /** `settleMs` says how long the whole cluster must then stay healthy before the node keeps the program. */
   readonly settleMs: number;
@@ -39,37 +39,37 @@ export type Phase = "preparing" | "upgrading" | "rollingBack" | "succeeded" | "r
 export interface Upgrade extends UpgradeRequest {
   readonly id: string;
   readonly user: string;
-  /** RFC 3339. */
+  /** `started` is a time in the format of RFC 3339. */
   readonly started: string;
   readonly phase: Phase;
-  /** The one node that may restart now. It first tries the program, then keeps it. */
+  /** `step` is the one node that may restart now. It first tries the program, then keeps it. */
   readonly step?: { readonly node: string; readonly action: "try" | "keep" } | undefined;
   /** `message` says what the upgrade waits for, or how it has ended. */
   readonly message: string;
   /** `cause` says why it is rolled back. */
   readonly cause?: string;
-  /** Nodes that the rollback has given up. */
+  /** `lost` lists the nodes that the rollback has given up. */
   readonly lost?: readonly string[];
 }
 
 export interface NodeReport {
-  /** The id of the upgrade. */
+  /** `id` is the id of the upgrade. */
   readonly id: string;
   /** The version of the running program is only shown to people. */
   readonly version: string;
-  /** `both`: the node ran the new program before the upgrade. */
+  /** `both` means that the node ran the new program before the upgrade. */
   readonly runs: Side | "both";
   /** The program is not installed yet; the former one watches it. */
   readonly isTrial: boolean;
   /** The node has the new program, and has found that it can use it. */
   readonly isPrepared: boolean;
-  /** `wants` of the last instruction that the node has seen. */
+  /** `wants` repeats the field of the last instruction that the node has seen. */
   readonly wants: Side;
   /** `problem` says why the node cannot prepare, or cannot run what is wanted. */
   readonly problem?: string | undefined;
 }
 
-/** What a node gets while an upgrade is under way. */
+/** `Instruction` is what a node gets while an upgrade is under way. */
 export interface Instruction {
   readonly id: string;
   readonly binaries: readonly Binary[];
@@ -93,13 +93,13 @@ export interface StoredUpgrade {
   readonly modRevision: number;
 }
 
-/** `serializable`: from this replica alone. */
+/** With `serializable`, only this replica is read. */
 export async function readUpgrade(storage: Storage, serializable = false): Promise<StoredUpgrade> {
   const [kv] = (await storage.range({ key: upgradeKey, serializable })).kvs;
   return { upgrade: kv && decodeRecord<Upgrade>(kv), modRevision: kv?.modRevision ?? 0 };
 }
 
-/** A transaction that fails if the record has changed since it was read. */
+/** Returns a transaction that fails if the record has changed since it was read. */
 export const replaceUpgrade = ({ modRevision }: StoredUpgrade, next: Upgrade) =>
   ({
     compare: [{ key: upgradeKey, target: "modRevision", result: "=", value: modRevision }],

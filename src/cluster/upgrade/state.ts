@@ -7,7 +7,7 @@ import type { Side } from "./records.ts";
 
 export interface UpgradeState {
   readonly id: string;
-  /** The path of the node's program, which the upgrade replaces. */
+  /** `program` is the path of the node's program, which the upgrade replaces. */
   readonly program: string;
   /** Checksums. They are equal if the node needs no upgrade, or if there is no new program for it. */
   readonly sha256: Readonly<Record<Side, string>>;
@@ -17,11 +17,14 @@ export interface UpgradeState {
    * runs only once.
    */
   readonly problems: Readonly<Partial<Record<Side, string>>>;
-  /** The last trial that was begun. `path` is beside `program`. */
+  /** `trial` is the last trial that was begun. `path` is beside `program`. */
   readonly trial?: { readonly side: Side; readonly path: string; readonly timeMs: number };
 }
 
-/** Programs that an administrator has sent, until their upgrade begins and they move to a folder with its id. */
+/**
+ * This folder holds programs that an administrator has sent, until their upgrade begins and they move to a folder with
+ * its id.
+ */
 export const uploadFolder = (folder: string): string => join(folder, "uploads");
 
 export const statePath = (folder: string): string => join(folder, "state.json");

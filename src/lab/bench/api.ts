@@ -5,9 +5,9 @@ import { quantile, significant } from "./figures.ts";
 import { inParallel } from "./in-parallel.ts";
 
 export interface ApiOptions extends ControlPlaneOptions {
-  /** Number of existing pods. */
+  /** `objects` is the number of existing pods. */
   readonly objects: number;
-  /** Number of parallel requests. Lists are requested one after another. */
+  /** `concurrency` is the number of parallel requests. Lists are requested one after another. */
   readonly concurrency: number;
   readonly secondsEach: number;
   readonly onProgress: (what: string) => void;

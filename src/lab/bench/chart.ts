@@ -3,7 +3,7 @@
 export interface Bar {
   readonly label: string;
   readonly value: number;
-  /** The value for comparison. */
+  /** `floor` is the value for comparison. */
   readonly floor?: number;
 }
 
@@ -11,7 +11,7 @@ const width = 880;
 const labelWidth = 270;
 const colors = { value: "#2f6fde", floor: "#d08a1d", text: "#7d8590", grid: "#7d859055" };
 
-/** One row per bar, on a logarithmic scale, because values differ by orders of magnitude. */
+/** Draws one row per bar, on a logarithmic scale, because values differ by orders of magnitude. */
 export function barChart(title: string, unit: string, bars: readonly Bar[]): string {
   const rowHeight = 34;
   const top = 54;
@@ -43,7 +43,7 @@ export interface Series {
   readonly points: readonly { readonly x: number; readonly y: number }[];
 }
 
-/** One panel per series, one below another, with the same x axis. */
+/** Draws one panel per series, one below another, with the same x axis. */
 export function lineCharts(title: string, xUnit: string, series: readonly Series[]): string {
   const height = 190;
   const left = 70;

@@ -29,9 +29,12 @@ import { CallCounter } from "./calls.ts";
 
 export interface ControlPlaneOptions {
   readonly world: World;
-  /** An empty folder for the store. */
+  /** `directory` is an empty folder for the store. */
   readonly directory: string;
-  /** Number of store members, all in this process, with TLS between them. The API server uses the leader. */
+  /**
+   * `members` is the number of store members, all in this process, with TLS between them. The API server uses the
+   * leader.
+   */
   readonly members: 1 | 3;
   /** Send writes of the same moment as one request. */
   readonly batches: boolean;
@@ -39,13 +42,13 @@ export interface ControlPlaneOptions {
 }
 
 export interface ControlPlane {
-  /** A client with the rights of an administrator. */
+  /** `client` is a client with the rights of an administrator. */
   readonly client: Client;
   clientAs(user: UserInfo): Client;
-  /** Number of served requests without watches. */
+  /** `requests` is the number of served requests without watches. */
   readonly requests: () => number;
   readonly calls: Pick<CallCounter, "take">;
-  /** The current and the oldest available revision. */
+  /** Returns the current and the oldest available revision. */
   readonly store: () => Pick<MemberStatus, "revision" | "compactRevision">;
   startHollowNodes(options: Pick<HollowOptions, "nodes" | "heartbeatMs" | "lifeOf">): Promise<HollowNodes>;
   /** Starts the named controllers, or all. */
@@ -60,7 +63,7 @@ const component = (username: string): UserInfo => ({ username, groups: ["system:
 const controllerUser = (name: string): UserInfo =>
   component(name === informerIdentity ? "system:kube-controller-manager" : `system:serviceaccount:kube-system:${name}`);
 
-/** Enough addresses for 65,536 nodes with 254 pods each. */
+/** The range has enough addresses for 65,536 nodes with 254 pods each. */
 const clusterCidr = "10.0.0.0/8";
 
 export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {

@@ -1,6 +1,6 @@
 /** Statistics of samples. Pure. */
 
-/** The q-th quantile of values in any order; 0 when there are none. */
+/** Returns the q-th quantile of values in any order; 0 when there are none. */
 export function quantile(values: readonly number[], q: number): number {
   if (values.length === 0) return 0;
   const sorted = Float64Array.from(values).sort();
@@ -8,8 +8,8 @@ export function quantile(values: readonly number[], q: number): number {
 }
 
 /**
- * The number of moments in each complete interval after `fromMs`. An incomplete interval only counts if it is the only
- * one.
+ * Returns the number of moments in each complete interval after `fromMs`. An incomplete interval only counts if it is
+ * the only one.
  */
 export function perInterval(momentsMs: readonly number[], fromMs: number, intervalMs = 1_000): readonly number[] {
   const counts: number[] = [];

@@ -1,6 +1,6 @@
 /**
  * Checks the placement of the pods of a cluster against the rules of Kubernetes. It shares no code with the scheduler,
- * so that it finds the scheduler's defects. Pure.
+ * so that it finds the scheduler's defects.
  */
 import {
   aggregateRequests,
@@ -25,10 +25,9 @@ import type {
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import type { CSINode } from "#api/types/storage.v1.ts";
 
-/** The number of violations of one rule that are listed. */
+/** `shownMax` is the number of violations of one rule that are listed. */
 const shownMax = 5;
 
-/** All objects of the cluster. */
 export interface ClusterObjects {
   readonly nodes: readonly Node[];
   readonly pods: readonly Pod[];
@@ -68,7 +67,7 @@ class Cluster {
   readonly nodes: readonly Node[];
   readonly bound: readonly BoundPod[];
   readonly pending: readonly Pod[];
-  /** All pods that have not ended. */
+  /** `active` has all pods that have not ended. */
   readonly active: readonly Pod[];
   readonly csiNodes: readonly CSINode[];
   readonly deviceClaims: readonly ResourceClaim[];
@@ -101,7 +100,7 @@ class Cluster {
     this.pending = active.filter((pod) => !pod.spec?.nodeName && !pod.metadata.deletionTimestamp);
   }
 
-  /** The volumes of the claims of a pod. Undefined for a claim without a volume. */
+  /** Returns the volumes of the claims of a pod. Undefined for a claim without a volume. */
   volumesOf({ metadata, spec }: Pod): readonly (PersistentVolume | undefined)[] {
     return (spec!.volumes ?? []).flatMap(({ persistentVolumeClaim }) => {
       if (!persistentVolumeClaim) return [];
@@ -218,7 +217,7 @@ function* checkVolumeNodes(cluster: Cluster): Iterable<string> {
   }
 }
 
-/** The CSI drivers that replace volume types of Kubernetes itself. */
+/** `migratedDrivers` has the CSI drivers that replace volume types of Kubernetes itself. */
 const migratedDrivers: Readonly<Record<string, string>> = {
   awsElasticBlockStore: "ebs.csi.aws.com",
   gcePersistentDisk: "pd.csi.storage.gke.io",

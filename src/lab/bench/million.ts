@@ -42,7 +42,7 @@ export interface MillionFigures {
   readonly services: boolean;
   readonly seconds: number;
   readonly podsPerSecond: number;
-  /** The rate for each tenth of the pods. It must not fall as the cluster grows. */
+  /** `podsPerSecondByTenth` is the rate for each tenth of the pods. It must not fall as the cluster grows. */
   readonly podsPerSecondByTenth: readonly number[];
   readonly podsPerSecondP10: number;
   readonly cpuMicrosecondsPerPod: number;
@@ -51,23 +51,24 @@ export interface MillionFigures {
   readonly callsPerPod: Rates;
   /** Runs of each controller. */
   readonly runsPerPod: Rates;
-  /** The number of Event objects at the end. */
+  /** `events` is the number of Event objects at the end. */
   readonly events: number;
   /**
-   * Revisions of the store, and how many of them can still be read at the end. A revision has one or several writes.
+   * `revisions` counts the revisions of the store, and how many of them can still be read at the end. A revision has
+   * one or several writes.
    */
   readonly revisions: number;
   readonly revisionsRetained: number;
-  /** Pods that were created again because the heartbeats of their node were late. */
+  /** `replacedPods` counts the pods that were created again because the heartbeats of their node were late. */
   readonly replacedPods: number;
   readonly samples: readonly MillionSample[];
   readonly violations: readonly string[];
 }
 
 const { deployments: deploymentResource, pods: podResource, nodes: nodeResource } = resourceReferences;
-/** Number of Deployments that are created in parallel. */
+/** `createdAtOnce` is the number of Deployments that are created in parallel. */
 const createdAtOnce = 20;
-/** The interval of upstream's kubelets. Nodes must not count as lost because this machine is busy. */
+/** Upstream's kubelets use this interval. Nodes must not count as lost because this machine is busy. */
 const heartbeatMs = 10_000;
 const sampleMs = 1_000;
 
@@ -166,13 +167,13 @@ function countReady(world: World, client: Client) {
 }
 
 interface Counts {
-  /** Pods that a kubelet has reported as Running. */
+  /** Counts the pods that a kubelet has reported as Running. */
   readonly running: () => number;
-  /** Ready pods in the status of the Deployments, which is updated a little later. */
+  /** Counts the ready pods in the status of the Deployments, which is updated a little later. */
   readonly ready: () => number;
 }
 
-/** One sample a second until all pods are ready. */
+/** Returns one sample a second until all pods are ready. */
 async function sample({ world, pods, onProgress }: MillionOptions, counts: Counts): Promise<MillionSample[]> {
   const samples: MillionSample[] = [];
   const startMs = world.clock.monotonicMs();

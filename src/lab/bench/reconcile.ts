@@ -18,9 +18,12 @@ import { inParallel } from "./in-parallel.ts";
 
 export interface ReconcileOptions extends ControlPlaneOptions {
   readonly nodes: number;
-  /** Numbers of Deployments that change at once, one step for each. The largest number is also used for a roll-out. */
+  /**
+   * `deployments` has the numbers of Deployments that change at once, one step for each. The largest number is also
+   * used for a roll-out.
+   */
   readonly deployments: readonly number[];
-  /** Replicas of the large Deployment. */
+  /** `replicas` counts the replicas of the large Deployment. */
   readonly replicas: number;
   readonly idleSeconds: number;
   /** Each Deployment has a Service and a disruption budget. */

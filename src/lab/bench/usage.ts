@@ -2,12 +2,12 @@
 import type { Clock } from "#lib/base/index.ts";
 
 export interface Usage {
-  /** User and system time of all threads. */
+  /** `cpuMicroseconds` is the user and system time of all threads. */
   readonly cpuMicroseconds: number;
   readonly peakRssMegabytes: number;
 }
 
-/** Interval between readings. Each takes a millisecond or more. */
+/** `sampleMs` is the interval between readings. Each takes a millisecond or more. */
 const sampleMs = 1_000;
 
 export function rssMegabytes(): number {

@@ -8,10 +8,13 @@ import type { Machine, SegmentMachine } from "./segment.ts";
 export interface AgentOptions<Place extends Machine> {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly machine: Place;
-  /** The command that starts this program. */
+  /** `command` is the command that starts this program. */
   readonly command: readonly string[];
   readonly directory: string;
-  /** Further flags. By default, the store and the control plane are tested, without containers and their network. */
+  /**
+   * `flags` has further flags. By default, the store and the control plane are tested, without containers and their
+   * network.
+   */
   readonly flags?: readonly string[];
   /** The default is `agent.log` beside the data directory. */
   readonly logFile?: string;
@@ -182,7 +185,7 @@ export class Agent<Place extends Machine = SegmentMachine> {
     return stdout;
   }
 
-  /** A client of its etcd API. Rejects when the agent does not answer. */
+  /** Returns a client of its etcd API. Rejects when the agent does not answer. */
   async openStorage(): Promise<EtcdStorage> {
     const tls = { ca: this.pem("etcd-ca.crt"), cert: this.pem("etcd-client.crt"), key: this.pem("etcd-client.key") };
     return createEtcdStorage({ world: this.#options.world, endpoints: [`https://${this.machine.address}:2379`], tls });

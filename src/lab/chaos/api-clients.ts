@@ -37,7 +37,7 @@ export class ApiClients {
     await Promise.all(this.#running);
   }
 
-  /** Acknowledged objects that one server does not list. */
+  /** Returns the acknowledged objects that one server does not list. */
   async missing(agent: Agent): Promise<readonly string[]> {
     const response = await this.#fetch(agent.machine.address, path, { method: "GET" });
     const { items } = (await response.json()) as { readonly items: readonly { metadata: { name: string } }[] };

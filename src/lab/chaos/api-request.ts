@@ -2,7 +2,7 @@
 import type { Agent } from "./agent.ts";
 import type { Machine } from "./segment.ts";
 
-/** `address`: of any agent of the cluster. */
+/** `address` may be that of any agent of the cluster. */
 export type ApiRequest = (address: string, path: string, init: ApiRequestInit) => Promise<Response>;
 
 export interface ApiRequestInit {

@@ -16,11 +16,11 @@ export interface FaultContext {
   readonly world: Pick<World, "clock">;
   readonly random: SeededRandom;
   readonly agents: readonly Agent[];
-  /** The leader, if an agent knows it. */
+  /** Returns the leader, if an agent knows it. */
   readonly leader: () => Promise<Agent | undefined>;
-  /** A join token for a server that lost its disk. */
+  /** Returns a join token for a server that lost its disk. */
   readonly token: () => Promise<string>;
-  /** The agent with the small disk, which can be filled. */
+  /** `small` is the agent with the small disk, which can be filled. */
   readonly small: Agent | undefined;
 }
 

@@ -5,7 +5,10 @@ import type { Agent } from "./agent.ts";
 import { type ApiRequestInit, requestsOf } from "./api-request.ts";
 import type { Machine } from "./segment.ts";
 
-/** What a client needs. `pods`: only what runs without the agent, as containers and firewall rules do. */
+/**
+ * A `PartName` says what a client needs. `pods` stands for only what runs without the agent, as containers and firewall
+ * rules do.
+ */
 export type PartName = "api" | "kubelet" | "services" | "controllers" | "scheduler" | "pods";
 
 export interface Answer {
@@ -28,7 +31,7 @@ const pods = "/api/v1/namespaces/default/pods";
 const configMaps = "/api/v1/namespaces/default/configmaps";
 const deployment = "/apis/apps/v1/namespaces/default/deployments/web";
 
-/** `serviceAddress`: of the Service `web`. */
+/** `serviceAddress` is that of the Service `web`. */
 export function partClients(agent: Agent<Machine>, serviceAddress: string): readonly PartClient[] {
   const request = requestsOf(agent);
   const call = async (path: string, init: ApiRequestInit = { method: "GET" }): Promise<Response> => {

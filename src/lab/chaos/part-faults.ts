@@ -15,7 +15,7 @@ import type { Machine } from "./segment.ts";
 
 export interface PartFaultsOptions {
   readonly forMs: number;
-  /** Time between the beginnings of two faults. */
+  /** `everyMs` is the time between the beginnings of two faults. */
   readonly everyMs: number;
   readonly seed: number;
   readonly command: readonly string[];
@@ -25,7 +25,7 @@ export interface PartFaultsOptions {
 }
 
 export interface AgentControl {
-  /** The parts with a process of their own. */
+  /** Returns the parts with a process of their own. */
   processes(dataDirectory: string): Promise<readonly { readonly name: string; readonly pid: number }[]>;
   injectError(dataDirectory: string, part: string): Promise<void>;
   /** Makes the image `kubun.local/agent` of the program. */
@@ -44,7 +44,7 @@ export interface PartFaultsReport {
 interface ClientReport {
   readonly name: string;
   readonly requests: number;
-  /** While the client's own part was failing. */
+  /** `ownErrors` counts the errors while the client's own part was failing. */
   readonly ownErrors: number;
   readonly longestMsDuringOthers: number;
 }

@@ -20,7 +20,7 @@ export interface ChaosOptions {
   /** `forMs` says how long faults are inflicted. */
   readonly forMs: number;
   readonly seed: number;
-  /** Names of faults; all of them when empty. */
+  /** `only` names the faults to inject. An empty list stands for all. */
   readonly only: readonly string[];
   /** `command` says how to start this program. */
   readonly command: readonly string[];
@@ -157,7 +157,7 @@ interface MemberLine {
   readonly role: string;
 }
 
-/** The cluster as its agents report it. */
+/** Shows the cluster as its agents report it. */
 class ObservedCluster {
   readonly #agents: readonly Agent[];
   #leader: string | undefined;

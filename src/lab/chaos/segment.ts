@@ -11,12 +11,12 @@ export interface Machine {
   readonly number: number;
   readonly name: string;
   readonly address: string;
-  /** The command to run `command` on this machine. */
+  /** Returns the command to run `command` on this machine. */
   inside(command: readonly string[]): readonly string[];
 }
 
 export interface SegmentMachine extends Machine {
-  /** One for each IP family of the segment. The first one is `address`. */
+  /** There is one address for each IP family of the segment. The first one is `address`. */
   readonly addresses: readonly string[];
   /** Calls `body`, which must be synchronous, in the network namespace of the machine. */
   run<T>(body: () => T): T;
@@ -33,9 +33,9 @@ const gatewayNumber = 254;
 const addressOf = (family: IpFamily, network: number, number: number): string =>
   family === "IPv4" ? `192.168.${network}.${number}` : `2001:db8:${network}::${number}`;
 const withPrefix = (address: string): string => `${address}/${familyOf(address) === "IPv4" ? 24 : 64}`;
-/** The address of the bridge, at which the machines reach this process. */
+/** `gatewayAddress` is the address of the bridge, at which the machines reach this process. */
 export const gatewayAddress = addressOf("IPv4", networks.near, gatewayNumber);
-/** The end of the machine's wire at the bridge. */
+/** Returns the end of the machine's wire at the bridge. */
 const deviceOf = (number: number): string => `chaos${number}`;
 
 interface SegmentOptions {
@@ -85,7 +85,7 @@ export class Segment implements Disposable {
     for (const fd of this.#namespaces) closeSync(fd);
   }
 
-  /** `bridgeIndex` undefined: behind the router. */
+  /** Without a `bridgeIndex`, the machine is behind the router. */
   #add(route: RouteSocket, bridgeIndex: number | undefined, number: number): SegmentMachine {
     const home = openSync("/proc/thread-self/ns/net", "r");
     const fd = inNetworkNamespace(home, () => {

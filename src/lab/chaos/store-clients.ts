@@ -22,7 +22,7 @@ export class StoreClients {
   readonly #agents: readonly Agent[];
   readonly #workers: Promise<void>[] = [];
   readonly #followers: Promise<void>[] = [];
-  /** The newest revision in all responses, set by `stop`. */
+  /** `#newest` is the newest revision in all responses, set by `stop`. */
   #newest = 0;
   #isClosing = false;
   #values = 0;

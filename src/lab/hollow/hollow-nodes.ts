@@ -18,10 +18,13 @@ export interface HollowOptions {
    * batches is the fastest.
    */
   readonly client: Client;
-  /** For Leases only, which must not wait behind thousands of pods. May be `client`. */
+  /** `heartbeats` is for Leases only, which must not wait behind thousands of pods. It may be `client`. */
   readonly heartbeats: Client;
   readonly nodes: readonly HollowNode[];
-  /** Time between two Leases of a node. By default, Leases are renewed as often as a cluster of that size can bear. */
+  /**
+   * `heartbeatMs` is the time between two Leases of a node. By default, Leases are renewed as often as a cluster of
+   * that size can bear.
+   */
   readonly heartbeatMs?: number;
   /**
    * `lifeOf` is called before each step of a pod. By default, pods start at once and run until they are deleted. See
@@ -44,7 +47,7 @@ export interface HollowNodes {
 
 export interface HollowStats {
   readonly started: number;
-  /** Containers that have ended by themselves, including those that are restarted. */
+  /** `finished` counts the containers that have ended by themselves, including those that are restarted. */
   readonly finished: number;
   readonly stopped: number;
   readonly heartbeats: number;

@@ -8,7 +8,7 @@ export interface HollowNode {
   readonly name: string;
   readonly labels?: Readonly<Record<string, string>>;
   readonly taints?: readonly Taint[];
-  /** Capacity and allocatable alike. */
+  /** `resources` is both the capacity and the allocatable amount. */
   readonly resources: Readonly<Record<string, string>>;
 }
 
@@ -17,7 +17,10 @@ export const leaseNamespace = "kube-node-lease";
 /** The rate is that of all nodes together. */
 const heartbeatsPerSecond = 500;
 
-/** Every second up to 200 nodes; beyond that so that all nodes together stay below `heartbeatsPerSecond`. */
+/**
+ * The period is one second up to 200 nodes; beyond that it is so long that all nodes together stay below
+ * `heartbeatsPerSecond`.
+ */
 export function heartbeatPeriodMs(nodes: number): number {
   return nodes <= 200 ? 1_000 : Math.ceil((nodes / heartbeatsPerSecond) * 1_000);
 }

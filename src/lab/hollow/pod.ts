@@ -2,7 +2,7 @@
 import { formatTime, isConditionTrue } from "#api/index.ts";
 import type { ContainerState, ContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 
-/** How long each step of a simulated pod takes, and how its containers end. */
+/** `PodLife` says how long each step of a simulated pod takes, and how its containers end. */
 export interface PodLife {
   /** The time runs from the binding until the pod runs. */
   readonly startMs: number;
@@ -23,7 +23,7 @@ export interface PodLife {
   readonly stopMs: number;
 }
 
-/** What the kubelet does next about a pod. */
+/** `Step` is what the kubelet does next about a pod. */
 export type Step = "start" | "ready" | "finish" | "restart" | "stop";
 
 export function nextStep({ metadata, spec, status }: Pod, life: PodLife): Step | undefined {
@@ -72,7 +72,9 @@ export function runningStatus(pod: Pod, nowMs: number, { ip, isReady }: { ip?: s
   };
 }
 
-/** The status after the containers have ended; whether they are restarted follows from the pod's restartPolicy. */
+/**
+ * Returns the status after the containers have ended; whether they are restarted follows from the pod's restartPolicy.
+ */
 export function finishedStatus(pod: Pod, exitCode: number, nowMs: number): PodStatus {
   const now = formatTime(nowMs);
   const ended = (known: ContainerStatus | undefined): ContainerState => {
@@ -143,7 +145,7 @@ function containerStatuses(
   });
 }
 
-/** The nth address of 10.128.0.0/9, which no real pod uses. */
+/** Returns the nth address of 10.128.0.0/9, which no real pod uses. */
 export function podAddress(n: number): string {
   const host = (n % (2 ** 23 - 2)) + 1;
   return `10.${128 + (host >>> 16)}.${(host >>> 8) & 255}.${host & 255}`;

@@ -3,17 +3,20 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { PodLife } from "./pod.ts";
 
 export interface Troubles {
-  /** Average time from the binding until a pod runs; no pod takes more than twice as long. */
+  /** `startMs` is the average time from the binding until a pod runs; no pod takes more than twice as long. */
   readonly startMs: number;
-  /** Share of the pods (0 to 1) whose containers fail soon after their first start and run well after the second. */
+  /**
+   * `crashing` is the share of the pods (0 to 1) whose containers fail soon after their first start and run well after
+   * the second.
+   */
   readonly crashing: number;
-  /** Share of the pods that run and never become ready. */
+  /** `unready` is the share of the pods that run and never become ready. */
   readonly unready: number;
 }
 
 /** `crashMs` says how long the containers of a crashing pod run. */
 const crashMs = 100;
-/** Shorter than a kubelet's back-off, so that benchmarks end soon. */
+/** The delay is shorter than a kubelet's back-off, so that benchmarks end soon. */
 const restartMs = 1_000;
 
 export function troubledLives({ startMs, crashing, unready }: Troubles): (pod: Pod) => PodLife {
@@ -29,7 +32,7 @@ export function troubledLives({ startMs, crashing, unready }: Troubles): (pod: P
   };
 }
 
-/** A number from 0 to 1 that depends on the words only (FNV-1a). */
+/** Returns a number from 0 to 1 that depends on the words only (FNV-1a). */
 function chanceOf(...words: readonly string[]): number {
   let hash = 0x811c9dc5;
   for (const character of words.join()) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);

@@ -9,9 +9,9 @@ export class Wheel<T> {
   readonly #tickMs: number;
   readonly #onDue: (items: readonly T[]) => void;
   readonly #ticks = new Map<number, T[]>();
-  /** The ticks in the map, the earliest on top. */
+  /** `#order` has the ticks in the map, the earliest on top. */
   readonly #order = new Heap<number>((a, b) => a < b);
-  /** The tick that the timer is set for. */
+  /** `#next` is the tick that the timer is set for. */
   #next = Number.POSITIVE_INFINITY;
   #cancel: Cancel = () => {};
   #isStopped = false;

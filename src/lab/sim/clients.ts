@@ -20,7 +20,7 @@ export interface ClientOptions {
 
 /** Longer than any member may wait for others and be paused meanwhile, so every living member answers in this time. */
 const callTimeoutMs = 30_000;
-/** Name of the client that checks at the end whether members serve requests. */
+/** `probe` is the name of the client that checks at the end whether members serve requests. */
 export const probe = "probe";
 const encoder = new TextEncoder();
 /** Errors after which nothing was written. */
@@ -314,7 +314,7 @@ export class Clients {
     return `k${String(random.integer(this.#options.profile.keys)).padStart(2, "0")}`;
   }
 
-  /** A unique value. */
+  /** Returns a unique value. */
   #value(name: string): Uint8Array {
     return encoder.encode(`${name} #${++this.#values}`.padEnd(this.#options.profile.paddingBytes, "."));
   }

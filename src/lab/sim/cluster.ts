@@ -10,11 +10,11 @@ import type { MachineOptions } from "./machine.ts";
 export type CallOutcome<T> =
   | { readonly type: "done"; readonly value: T }
   | { readonly type: "error"; readonly error: StorageError | MembershipError }
-  /** No answer: the process ended or did not answer in time. */
+  /** The process ended or did not answer in time. */
   | { readonly type: "lost"; readonly why: string };
 
 const clusterId = "00000000-0000-4000-a000-000000000001";
-/** Limit of the members in the configuration. */
+/** `machinesMax` is the limit of the members in the configuration. */
 const machinesMax = 7;
 
 export class Cluster {
@@ -52,13 +52,13 @@ export class Cluster {
     return [...this.machines.values()].filter(({ state }) => state !== "lost" && state !== "removed");
   }
 
-  /** The leader of the newest term, as far as running members know. */
+  /** Returns the leader of the newest term, as far as running members know. */
   get leader(): Machine | undefined {
     const leading = this.up.filter((machine) => machine.member!.status().role === "leader");
     return leading.sort((l, r) => r.member!.status().term - l.member!.status().term)[0];
   }
 
-  /** The configuration as the leader has it. */
+  /** Returns the configuration as the leader has it. */
   get configuration(): Configuration | undefined {
     return this.leader?.member!.status().configuration;
   }
@@ -96,7 +96,7 @@ export class Cluster {
     });
   }
 
-  /** Asks the leader for a change of the membership. True when it is complete. */
+  /** Asks the leader for a change of the membership. Resolves with true when it is complete. */
   async change(target: (now: Membership) => Membership | undefined): Promise<boolean> {
     const { leader, configuration } = this;
     if (leader === undefined || configuration === undefined || configuration.voters.length > 1) return false;

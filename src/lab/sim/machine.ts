@@ -1,6 +1,6 @@
 /**
- * A machine: a disk that persists, and the processes of one member. The identity never changes. When the disk is lost
- * or damaged, the machine does not return, and a new one replaces it.
+ * A machine has a disk that persists, and the processes of one member. The identity never changes. When the disk is
+ * lost or damaged, the machine does not return, and a new one replaces it.
  */
 import { AssertionError } from "#lib/base/index.ts";
 import { DamageError, DiskError, FaultyDisk, LocalConsensus, openMember } from "#store/member/index.ts";
@@ -23,16 +23,16 @@ import type { Profile } from "./profile.ts";
 import type { SeededRandom } from "./random.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** What the simulation observes of its members, apart from answers to clients. */
+/** `Observer` is what the simulation observes of its members, apart from answers to clients. */
 export interface Observer {
   onStarted(machine: Machine): void;
-  /** The state that a process found on its disk. */
+  /** Reports the state that a process found on its disk. */
   onFound(machine: Machine, found: Found): void;
   onCommitted(machine: Machine, entries: readonly CommittedEntry[]): void;
   /** A snapshot replaced the state. */
   onInstalled(machine: Machine, index: number): void;
   onLeader(machine: Machine, term: number): void;
-  /** Complete revisions, as a watch on all keys delivers them. */
+  /** Reports complete revisions, as a watch on all keys delivers them. */
   onEvents(machine: Machine, events: readonly StorageEvent[], revision: number): void;
   /** The cluster told the member that it was removed. */
   onRemoved(machine: Machine): void;
@@ -47,7 +47,7 @@ export interface Observer {
 
 export interface Found {
   readonly term: number;
-  /** Last entry of the log, or of the snapshot when there is no log. */
+  /** `lastIndex` is the last entry of the log, or of the snapshot when there is no log. */
   readonly lastIndex: number;
 }
 
@@ -86,7 +86,7 @@ export class Machine {
   #isCalm = false;
   /** The process ends right after it has voted for another member. */
   isEndedByVote = false;
-  /** Delay of the next restart; random when undefined. */
+  /** `restartDelayMs` is the delay of the next restart. If it is undefined, the delay is random. */
   restartDelayMs: number | undefined;
 
   constructor(options: MachineOptions) {
@@ -384,7 +384,7 @@ interface ConsensusObserver {
   readonly onEntriesLost: (member: MemberId) => void;
 }
 
-/** The production consensus, observed. */
+/** `WatchedConsensus` is the production consensus, observed. */
 class WatchedConsensus extends LocalConsensus {
   readonly #observer: ConsensusObserver;
   #lastIndex = 0;

@@ -238,7 +238,7 @@ export class Nemesis {
     return true;
   }
 
-  /** One disk at a time: a majority of the voters must remember. */
+  /** Only one disk forgets at a time, because a majority of the voters must remember. */
   #forget(random: SeededRandom): boolean {
     const { cluster } = this.#options;
     const victims = cluster.up;
@@ -279,7 +279,7 @@ export class Nemesis {
     });
   }
 
-  /** The voters, if all running members agree on them. */
+  /** Returns the voters, if all running members agree on them. */
   #settledVoters(): readonly MemberId[] | undefined {
     const seen = this.#options.cluster.up.map(({ member }) => JSON.stringify(member!.status().configuration.voters));
     if (new Set(seen).size !== 1) return undefined;

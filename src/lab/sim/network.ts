@@ -22,7 +22,7 @@ interface Endpoint {
   readonly id: MemberId;
   readonly process: SimProcess;
   readonly handler: PeerHandler;
-  /** Members that it can reach: it has their address, or they have sent it something. */
+  /** `known` has the members that it can reach: it has their address, or they have sent it something. */
   readonly known: Set<MemberId>;
 }
 
@@ -45,9 +45,9 @@ export class SimNetwork {
   readonly counts: NetworkCounts = { sent: 0, lost: 0, doubled: 0, blocked: 0, streams: 0, brokenStreams: 0 };
   readonly #options: NetworkOptions;
   readonly #endpoints = new Map<MemberId, Endpoint>();
-  /** Directed links that deliver nothing. */
+  /** `#cuts` has the directed links that deliver nothing. */
   readonly #cuts = new Set<string>();
-  /** Directed links with their additional delay. */
+  /** `#slow` has the directed links with their additional delay. */
   readonly #slow = new Map<string, number>();
   readonly #streams = new Set<Stream>();
   #isCalm = false;
@@ -233,7 +233,7 @@ export class SimNetwork {
   }
 }
 
-/** The receiver's side of a stream. */
+/** `Pipe` is the receiver's side of a stream. */
 class Pipe implements AsyncIterable<Uint8Array> {
   readonly #chunks: Uint8Array[] = [];
   #isOver = false;

@@ -10,12 +10,12 @@ import type { Timeline } from "./timeline.ts";
 export interface ProcessOptions {
   readonly timeline: Timeline;
   readonly random: SeededRandom;
-  /** Speed of its clock: seconds counted per second. */
+  /** `clockRate` is the speed of its clock: seconds counted per second. */
   readonly clockRate: number;
   readonly onLog: (level: string, message: string, fields: LogFields) => void;
 }
 
-/** Wall-clock time at the beginning of a simulation. */
+/** `epochMs` is the wall-clock time at the beginning of a simulation. */
 const epochMs = Date.UTC(2026, 0, 1);
 
 export class SimProcess {
@@ -23,11 +23,11 @@ export class SimProcess {
   readonly #timeline: Timeline;
   readonly #rate: number;
   readonly #bornMs: number;
-  /** Error of the wall clock. */
+  /** `#skewMs` is the error of the wall clock. */
   #skewMs = 0;
   #isDead = false;
   #isPaused = false;
-  /** Input that arrived while the process was paused. */
+  /** `#backlog` has the input that arrived while the process was paused. */
   readonly #backlog: (() => void)[] = [];
   readonly #onDeath: (() => void)[] = [];
 

@@ -5,27 +5,27 @@
 import type { SeededRandom } from "./random.ts";
 
 export interface NetworkProfile {
-  /** Usual delay of a message; some take up to five times as long. */
+  /** `delayMs` is the usual delay of a message; some take up to five times as long. */
   readonly delayMs: number;
   readonly lossChance: number;
   readonly doubleChance: number;
-  /** Chance of an additional delay of up to `lateMs`. */
+  /** `lateChance` is the chance of an additional delay of up to `lateMs`. */
   readonly lateChance: number;
   readonly lateMs: number;
-  /** Chance that others notice the end of a process at once. */
+  /** `resetChance` is the chance that others notice the end of a process at once. */
   readonly resetChance: number;
   readonly breakSnapshotChance: number;
 }
 
 export interface DiskProfile {
-  /** Usual duration of a sync. */
+  /** `syncMs` is the usual duration of a sync. */
   readonly syncMs: number;
   readonly failChance: number;
-  /** Chance that the process ends at a disk operation. */
+  /** `crashChance` is the chance that the process ends at a disk operation. */
   readonly crashChance: number;
 }
 
-/** Average interval of each fault, in simulated seconds; 0: never. */
+/** Each field is the average interval of a fault, in simulated seconds. 0 means never. */
 export interface FaultProfile {
   readonly crashEverySeconds: number;
   /** The process ends at a point of crash-points.ts. */
@@ -41,18 +41,21 @@ export interface FaultProfile {
   readonly hangingDiskEverySeconds: number;
   /** A machine restarts, and its disk has lost the last writes that it had confirmed. */
   readonly forgetEverySeconds: number;
-  /** Chance that a crash is that of the whole machine. Its member then asks the others what it has promised. */
+  /**
+   * `rebootChance` is the chance that a crash is that of the whole machine. Its member then asks the others what it has
+   * promised.
+   */
   readonly rebootChance: number;
   readonly membershipEverySeconds: number;
   readonly electionEverySeconds: number;
-  /** Chance that a new leader crashes soon after its election. */
+  /** `newLeaderCrashChance` is the chance that a new leader crashes soon after its election. */
   readonly newLeaderCrashChance: number;
   readonly transferEverySeconds: number;
 }
 
 export interface Profile {
   readonly size: number;
-  /** Duration of the faults, in simulated seconds. */
+  /** `seconds` is the duration of the faults, in simulated seconds. */
   readonly seconds: number;
   readonly network: NetworkProfile;
   readonly disk: DiskProfile;
@@ -61,7 +64,7 @@ export interface Profile {
   readonly clockDriftMax: number;
   readonly snapshotLogBytes: number;
   readonly segmentSizeBytes: number;
-  /** Revisions of history that are kept; 0: all. */
+  /** This many revisions of history are kept. With 0, all are. */
   readonly keepRevisions: number;
   readonly clients: number;
   readonly watchers: number;
@@ -69,11 +72,11 @@ export interface Profile {
   readonly keys: number;
   /** Bytes added to each value. Large values make snapshots and messages of several chunks. */
   readonly paddingBytes: number;
-  /** Longest pause of a client between two requests. */
+  /** `thinkMs` is the longest pause of a client between two requests. */
   readonly thinkMs: number;
   /** A minority stays down when the faults end. */
   readonly isCoreHealedOnly: boolean;
-  /** See src/store/member/consensus/timing.ts. */
+  /** src/store/member/consensus/timing.ts explains `recoveryTicks`. */
   readonly recoveryTicks: number;
 }
 

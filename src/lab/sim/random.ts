@@ -11,7 +11,7 @@ export class SeededRandom implements Random {
     this.#next = mulberry32(this.#seed);
   }
 
-  /** A sequence that does not depend on how many numbers this one has returned. */
+  /** Returns a sequence that does not depend on how many numbers this one has returned. */
   fork(name: string): SeededRandom {
     let hash = Math.imul(this.#seed ^ 0x9e3779b9, 0x85ebca6b);
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193);

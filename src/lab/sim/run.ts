@@ -10,7 +10,7 @@ export interface SimulationRun {
   readonly seed?: number;
   readonly from?: number;
   readonly seeds?: number;
-  /** Simulated seconds with faults; each seed decides by default. */
+  /** `seconds` counts the simulated seconds with faults. By default, each seed decides. */
   readonly seconds?: number;
   readonly jobs?: number;
   /** Includes the messages between members in the trace. */
@@ -20,9 +20,9 @@ export interface SimulationRun {
 }
 
 export interface RunEnvironment {
-  /** Command that starts this program; flags are appended. */
+  /** `self` is the command that starts this program; flags are appended. */
   readonly self: readonly string[];
-  /** Command that a user types. */
+  /** `command` is the command that a user types. */
   readonly command: string;
   readonly commit: string;
   readonly out: (text: string) => void;

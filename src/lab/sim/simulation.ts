@@ -27,7 +27,7 @@ export interface SimulationOptions {
   readonly seed: number;
   /** Runs promise callbacks until none is left. */
   readonly settle: () => void;
-  /** Duration of the faults; the seed decides when absent. */
+  /** `seconds` is the duration of the faults. If it is absent, the seed decides. */
   readonly seconds?: number;
   /** Changes the profile that the seed chose. */
   readonly adjust?: (profile: Profile) => Profile;
@@ -46,9 +46,9 @@ export interface Report {
 
 /** `convergenceMs` says how long a healed core may take until it agrees. */
 const convergenceMs = 60_000;
-/** For the longest lease on the slowest clock, after the last change of leader. */
+/** This time is enough for the longest lease on the slowest clock, after the last change of leader. */
 const lapseMs = 60_000;
-/** Interval of checks while something is awaited. */
+/** `lookEveryMs` is the interval of checks while something is awaited. */
 const lookEveryMs = 20;
 /** A run with fewer answers proves nothing. */
 const writesMin = 3;
@@ -68,7 +68,7 @@ export class Simulation {
   readonly #model = new StoreModel();
   readonly #counts = new Map<string, number>();
   #isHealed = false;
-  /** Machines that are not started again. */
+  /** `#away` has the machines that are not started again. */
   readonly #away = new Set<Machine>();
 
   constructor(options: SimulationOptions) {
@@ -201,7 +201,7 @@ export class Simulation {
     }
   }
 
-  /** The machines whose members must agree. */
+  /** Returns the machines whose members must agree. */
   #core(): readonly Machine[] {
     const configuration = this.#cluster.configuration ?? this.#raft.configuration;
     const ids = [...(configuration?.voters.flat() ?? []), ...(configuration?.learners ?? [])];

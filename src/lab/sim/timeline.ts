@@ -14,7 +14,6 @@ interface ScheduledAction {
 
 export class Timeline {
   readonly #settle: () => void;
-  /** A binary heap. */
   readonly #heap: ScheduledAction[] = [];
   #nowMs = 0;
   #sequence = 0;

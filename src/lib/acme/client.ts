@@ -3,7 +3,7 @@ import type { Clock } from "#lib/base/index.ts";
 import { sleep } from "#lib/base/index.ts";
 
 export interface AcmeOptions {
-  /** Address of the directory, e.g. `https://acme-v02.api.letsencrypt.org/directory`. */
+  /** `directory` is the address of the directory, e.g. `https://acme-v02.api.letsencrypt.org/directory`. */
   readonly directory: string;
   readonly email: string;
   /** The key comes from `createAccountKey`. */
@@ -15,7 +15,7 @@ export interface AcmeOptions {
 /** The server has refused a request, or could not validate a host. The message is what it has said. */
 export class AcmeError extends Error {
   override readonly name = "AcmeError";
-  /** e.g. `rateLimited`, without the prefix of ACME's error types. */
+  /** `type` lacks the prefix of ACME's error types, e.g. `rateLimited`. */
   readonly type: string;
 
   constructor(type: string, message: string) {
@@ -24,7 +24,7 @@ export class AcmeError extends Error {
   }
 }
 
-/** A P-256 key as RFC 7517 writes it. */
+/** `AccountKey` is a P-256 key as RFC 7517 writes it. */
 export interface AccountKey {
   readonly kty?: string;
   readonly crv?: string;
@@ -34,11 +34,11 @@ export interface AccountKey {
   readonly d?: string;
 }
 
-/** How the server validates a host. */
+/** A challenge says how the server validates a host. */
 export type Challenge =
-  /** It asks for `challengePath` at port 80. */
+  /** The server asks for `challengePath` at port 80. */
   | { readonly type: "http-01" }
-  /** It makes a TLS handshake at port 443 (RFC 8737). `prepare` resolves when that would succeed. */
+  /** The server makes a TLS handshake at port 443 (RFC 8737). `prepare` resolves when that would succeed. */
   | { readonly type: "tls-alpn-01"; readonly prepare: (host: string, token: string) => Promise<void> };
 
 /** `challengePath` says where servers ask for the answer to a challenge, followed by the token. */
@@ -103,14 +103,14 @@ export class AcmeClient {
   readonly #options: AcmeOptions;
   #nonce: string | undefined;
   #directory: Directory | undefined;
-  /** Address of the account, once it exists. */
+  /** `#account` is the address of the account, once it exists. */
   #account: string | undefined;
 
   constructor(options: AcmeOptions) {
     this.#options = options;
   }
 
-  /** `request`: PKCS #10, DER. Resolves with the certificate and its chain, PEM. Rejects with an AcmeError. */
+  /** `request` is PKCS #10 in DER. Resolves with the certificate and its chain in PEM. Rejects with an AcmeError. */
   async order(hosts: readonly string[], request: Uint8Array, challenge: Challenge): Promise<string> {
     await this.#register();
     const { newOrder } = await this.#directoryOnce();
@@ -163,7 +163,7 @@ export class AcmeClient {
     return this.#directory;
   }
 
-  /** `payload` undefined: reads the address (RFC 8555 §6.3). */
+  /** Without a `payload`, the request reads the address (RFC 8555 §6.3). */
   async #post<T>(url: string, payload: object | undefined): Promise<Answer<T>> {
     const { body, location } = await this.#postText(url, payload);
     return { body: JSON.parse(body) as T, location };

@@ -9,7 +9,7 @@ import type { Cancel, Clock } from "./world.ts";
 export interface ConnectionsOptions<T> {
   readonly clock: Clock;
   readonly close: (connection: T) => void;
-  /** For the handshake and the headers of the first request, however slowly their bytes arrive. */
+  /** This time limit is for the handshake and the headers of the first request, however slowly their bytes arrive. */
   readonly firstRequestMs?: number | undefined;
   /** `openFilesMax` says how many files this process may open, and how many of them a connection needs. */
   readonly openFilesMax: number;

@@ -1,8 +1,8 @@
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
 /**
- * Milliseconds of `90s`, `1h30m`, `1.5s`, `500ms` or `0`, as Go and kubectl write durations; undefined for anything
- * else.
+ * Returns the milliseconds of `90s`, `1h30m`, `1.5s`, `500ms` or `0`, as Go and kubectl write durations, or undefined
+ * for anything else.
  */
 export function parseDuration(text: string): number | undefined {
   if (/^[+-]?0+$/.test(text)) return 0;

@@ -87,7 +87,7 @@ function earliest(timers: ReadonlySet<Timer>): Timer | undefined {
   return best;
 }
 
-/** A 32-bit generator: small, seedable, good enough to spread test inputs. */
+/** This 32-bit generator is small, takes a seed, and is good enough to spread test inputs. */
 export function mulberry32(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -50,7 +50,7 @@ export function refuseNewerFormat(format: keyof typeof formats, what: string, ve
   );
 }
 
-/** One sentence for each format in which a program cannot read what the other one writes. */
+/** Returns one sentence for each format in which a program cannot read what the other one writes. */
 export function formatConflicts({ old, next }: { readonly old: FormatTable; readonly next: FormatTable }): string[] {
   const reads = (reader: FormatVersions, { writes }: FormatVersions): boolean =>
     reader.readsMin <= writes && writes <= reader.readsMax;

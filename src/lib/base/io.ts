@@ -33,7 +33,7 @@ export interface TextLoggerOptions {
   readonly clock: Clock;
 }
 
-/** One line for each record: RFC 3339 time, level, message, then `key=value` pairs. */
+/** Writes one line for each record: RFC 3339 time, level, message, then `key=value` pairs. */
 export function createTextLogger(options: TextLoggerOptions, bound: LogFields = {}): Logger {
   const record = (level: LogLevel) => (message: string, fields?: LogFields) => {
     if (levels[level] < levels[options.level]) return;
@@ -77,7 +77,10 @@ export function startThread(entry: `src/${string}.ts`): Worker {
 
 const compiledRoot = "/$bunfs/root/";
 
-/** The path of a folder that the build embeds in the binary. Without a binary, that of the folder below `dist`. */
+/**
+ * Returns the path of a folder that the build embeds in the binary. Without a binary, it is that of the folder below
+ * `dist`.
+ */
 export const builtPath = (name: string): string =>
   Bun.main.startsWith(compiledRoot) ? compiledRoot + name : `${import.meta.dir}/../../../dist/${name}`;
 

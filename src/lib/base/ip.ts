@@ -53,17 +53,17 @@ export const isLoopbackIp = (text: string): boolean => text.startsWith("127.") |
 /** A socket for both families reports the IPv4 client 192.0.2.1 as `::ffff:192.0.2.1`. */
 export const withoutMapping = (text: string): string => text.replace(/^::ffff:(?=\d+\.)/, "");
 
-/** `192.0.2.1:80`, `[2001:db8::1]:80` or `example.com:80`, as URLs have it. */
+/** Returns `192.0.2.1:80`, `[2001:db8::1]:80` or `example.com:80`, as URLs have it. */
 export const joinHostPort = (host: string, port: number | string): string =>
   host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
-/** The reverse of `joinHostPort`. A text without a port, such as a bare IPv6 address, is all host. */
+/** Reverses `joinHostPort`. A text without a port, such as a bare IPv6 address, is all host. */
 export function splitHostPort(text: string): { readonly host: string; readonly port: string | undefined } {
   const [, host = text, port] = /^\[(.*)\](?::(.*))?$/.exec(text) ?? /^([^:]*):([^:]*)$/.exec(text) ?? [];
   return { host, port };
 }
 
-/** Canonical text: dotted quad, or RFC 5952. */
+/** Returns the canonical text: a dotted quad, or that of RFC 5952. */
 export function formatIp({ family, value }: IpAddress): string {
   if (family === "IPv4") return formatIpv4(Number(value));
   if (value >> 32n === 0xffffn) return `::ffff:${formatIpv4(Number(value & 0xffff_ffffn))}`;
@@ -92,10 +92,10 @@ export function cidrHas(block: Cidr, text: string): boolean {
   return address !== undefined && cidrContains(block, address);
 }
 
-/** The number of addresses. */
+/** Returns the number of addresses. */
 export const cidrSize = ({ family, prefixLength }: Cidr): bigint => 1n << BigInt(addressBits[family] - prefixLength);
 
-/** The block with its first address as `value`. */
+/** Returns the block with its first address as `value`. */
 export const networkOf = (block: Cidr): Cidr => ({ ...block, value: block.value - (block.value % cidrSize(block)) });
 
 /** Returns the block with its first address as `value`. Throws unless `text` is a CIDR. */
@@ -110,14 +110,14 @@ export const cidrsOf = (text: string): readonly Cidr[] => text.split(",").map(ci
 
 export const formatCidr = (block: Cidr): string => `${formatIp(block)}/${block.prefixLength}`;
 
-/** The block that has only this address: `10.42.0.1/32`. */
+/** Returns the block that has only this address: `10.42.0.1/32`. */
 export const hostCidr = (address: string): string => `${address}/${addressBits[familyOf(address)]}`;
 
-/** The address `offset` places behind `value`: 10 of 10.43.0.0/16 is 10.43.0.10. */
+/** Returns the address `offset` places behind `value`: 10 of 10.43.0.0/16 is 10.43.0.10. */
 export const addressAt = ({ family, value }: IpAddress, offset: number): string =>
   formatIp({ family, value: value + BigInt(offset) });
 
-/** 4 or 16 bytes, as packets have them. Throws unless `text` is an address. */
+/** Returns 4 or 16 bytes, as packets have them. Throws unless `text` is an address. */
 export function ipBytes(text: string): Uint8Array {
   const v4 = parseIpv4(text);
   if (v4 !== undefined) return Uint8Array.of(v4 >>> 24, v4 >>> 16, v4 >>> 8, v4);
@@ -163,7 +163,7 @@ function parseIpv6(text: string): bigint | undefined {
   );
 }
 
-/** Groups of 16 bits. The last part of an address may be a dotted quad, which is two groups. */
+/** Parses groups of 16 bits. The last part of an address may be a dotted quad, which is two groups. */
 function parseGroups(text: string, isEnd: boolean): number[] | undefined {
   if (text === "") return [];
   const groups: number[] = [];

@@ -10,7 +10,7 @@ export function networkOfClient(address: string): string {
   return ip === undefined ? address : formatIp(networkOf({ ...ip, prefixLength: 64 }));
 }
 
-/** The largest client of the largest network, and of equal ones the first. `clients` is not empty. */
+/** Returns the largest client of the largest network, and of equal ones the first. `clients` is not empty. */
 export function largestClient<T extends { readonly network: string }>(
   clients: ReadonlyMap<string, T>,
   sizeOf: (client: T) => number,

@@ -1,6 +1,6 @@
 /** Objects that several readers share, and that no reader may change. */
 
-/** `T` with every member read-only, however deep. */
+/** `DeepReadonly` is `T` with every member read-only, however deep. */
 export type DeepReadonly<T> = T extends (...parameters: never[]) => unknown
   ? T
   : T extends object

@@ -8,7 +8,7 @@ export function repeatsIn(list: readonly unknown[]): (index: number) => boolean 
   return (index) => first.get(list[index])! < index;
 }
 
-/** The first index of each element. */
+/** Returns the first index of each element. */
 export function firstIndexes<T>(list: readonly T[]): ReadonlyMap<T, number> {
   const first = new Map<T, number>();
   for (const [index, each] of list.entries()) if (!first.has(each)) first.set(each, index);

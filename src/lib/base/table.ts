@@ -6,15 +6,17 @@
 export class Table<V extends object> {
   readonly #hasKey: (value: V, key: string) => boolean;
   readonly #chunks: (V | undefined)[][] = [];
-  /** Slots of deleted objects, which are used again first. */
+  /** `#free` has the slots of deleted objects, which are used again first. */
   readonly #free: number[] = [];
   #slotsUsed = 0;
   #size = 0;
-  /** Open addressing, linear probing: the slot at each place, or `nowhere`, and the hash of its key. */
+  /**
+   * The table uses open addressing with linear probing. Each place has a slot or `nowhere`, and the hash of its key.
+   */
   #slots = new Int32Array(capacityMin).fill(nowhere);
   #hashes = new Int32Array(capacityMin);
 
-  /** `hasKey`: whether the object has this key. */
+  /** `hasKey` says whether the object has this key. */
   constructor(hasKey: (value: V, key: string) => boolean) {
     this.#hasKey = hasKey;
   }
@@ -28,7 +30,7 @@ export class Table<V extends object> {
     return slot === nowhere ? undefined : this.at(slot);
   }
 
-  /** A small number that identifies the key until it is deleted; -1 for an unknown key. */
+  /** Returns a small number that identifies the key until it is deleted, or -1 for an unknown key. */
   slotOf(key: string): number {
     return this.#slots[this.#find(key, hashOf(key))]!;
   }
@@ -74,7 +76,7 @@ export class Table<V extends object> {
     return old;
   }
 
-  /** The place of the key, or the free place where it would be inserted. */
+  /** Returns the place of the key, or the free place where it would be inserted. */
   #find(key: string, hash: number): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -117,16 +119,16 @@ export class Table<V extends object> {
   }
 }
 
-/** Objects of a chunk, as a power of two. */
+/** A chunk has 2 to the power of `chunkBits` objects. */
 const chunkBits = 9;
 const chunkMask = 2 ** chunkBits - 1;
-/** A power of two, as all capacities. */
+/** All capacities are powers of two. */
 const capacityMin = 8;
 /** Above this load, probing becomes slow. */
 const loadMax = 0.75;
 const nowhere = -1;
 
-/** FNV-1a. The low bits choose the place, so the high ones are folded into them. */
+/** The hash is FNV-1a. The low bits choose the place, so the high ones are folded into them. */
 function hashOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let index = 0; index < key.length; index++) hash = Math.imul(hash ^ key.charCodeAt(index), 0x01000193);

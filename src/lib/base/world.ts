@@ -9,9 +9,9 @@ export interface World {
 }
 
 export interface Clock {
-  /** Wall time, milliseconds since the Unix epoch. May jump. */
+  /** Returns the wall time in milliseconds since the Unix epoch. It may jump. */
   now(): number;
-  /** Monotonic time in milliseconds from an arbitrary origin. Never goes back. */
+  /** Returns the monotonic time in milliseconds from an arbitrary origin. It never goes back. */
   monotonicMs(): number;
   /** Calls `callback` once after `delayMs`; the returned function cancels it (calling it late or twice is fine). */
   after(delayMs: number, callback: () => void): Cancel;
@@ -20,10 +20,10 @@ export interface Clock {
 export type Cancel = () => void;
 
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a number that is uniform in [0, 1). */
   float(): number;
   bytes(length: number): Uint8Array;
-  /** RFC 9562 version 4 UUID, lower case. */
+  /** Returns a UUID of version 4 (RFC 9562), in lower case. */
   uuid(): string;
 }
 
@@ -32,7 +32,7 @@ export interface Logger {
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
-  /** A logger that adds `fields` to each record, e.g. `{ component: "kubelet" }`. */
+  /** Returns a logger that adds `fields` to each record, e.g. `{ component: "kubelet" }`. */
   with(fields: LogFields): Logger;
 }
 

@@ -7,7 +7,7 @@
 import { LRUCache } from "lru-cache";
 
 export interface CacheOptions<K, V> {
-  /** The label of `kubun_cache_bytes`. Caches of one name are added up. */
+  /** `name` is the label of `kubun_cache_bytes`. Caches of one name are added up. */
   readonly name: string;
   /** Beyond this bound, the least recently used entries leave. An entry that alone exceeds it is not kept. */
   readonly bytesMax: number;
@@ -19,17 +19,17 @@ export interface CacheOptions<K, V> {
   readonly bytesOf: (value: V, key: K) => number;
 }
 
-/** The time that one call of `expireCaches` stands for. */
+/** `expiryIntervalMs` is the time that one call of `expireCaches` stands for. */
 export const expiryIntervalMs = 10_000;
 
-/** The memory that lru-cache and the header of a key need for each entry. */
+/** `entryBytes` is the memory that lru-cache and the header of a key need for each entry. */
 const entryBytes = 100;
 
 /** The number of the present interval. lru-cache takes a time of 0 for "never expires". */
 let interval = 1;
 const intervalClock = { now: () => interval };
 
-/** The caches that have held an entry. The references are weak, so that a cache needs no closing. */
+/** `caches` has the caches that have held an entry. The references are weak, so that a cache needs no closing. */
 const caches = new Set<WeakRef<Pick<Cache<{}, {}>, "name" | "bytes" | "expire">>>();
 
 export class Cache<K extends {}, V extends {}> {
@@ -38,8 +38,9 @@ export class Cache<K extends {}, V extends {}> {
   #entries: LRUCache<K, V> | undefined;
   #isRegistered = false;
   /**
-   * The last hit, because callers such as the scheduler ask for one key many times in a row. Each change forgets it, and
-   * so does each interval, so that its entry is always the most recently used one and has the right age.
+   * The cache remembers the last hit, because callers such as the scheduler ask for one key many times in a row. Each
+   * change forgets it, and so does each interval, so that its entry is always the most recently used one and has the
+   * right age.
    */
   #lastKey: K | undefined;
   #lastValue: V | undefined;
@@ -52,7 +53,6 @@ export class Cache<K extends {}, V extends {}> {
     return this.#options.name;
   }
 
-  /** The number of entries. */
   get size(): number {
     return this.#entries?.size ?? 0;
   }
@@ -146,7 +146,7 @@ export function expireCaches(): void {
   for (const cache of liveCaches()) cache.expire();
 }
 
-/** The estimated memory of the caches of this thread. A cache appears with its first entry. */
+/** Returns the estimated memory of the caches of this thread. A cache appears with its first entry. */
 export function cacheBytesByName(): ReadonlyMap<string, number> {
   const bytes = new Map<string, number>();
   for (const cache of liveCaches()) bytes.set(cache.name, (bytes.get(cache.name) ?? 0) + cache.bytes);

@@ -9,7 +9,7 @@ interface Entry<Answer> {
 
 /** An answer that has not been used for this time is dropped, even if it is still valid. */
 const ageMs = 10 * 60_000;
-/** An estimate for a decision with its reason, or for a user with a few groups. */
+/** `answerBytes` is an estimate for a decision with its reason, or for a user with a few groups. */
 const answerBytes = 500;
 
 export class LoadingCache<Answer> {

@@ -31,7 +31,7 @@ export interface ClientMethod<Request, Response> {
 
 export interface CallEvents<Response> {
   onMessage(message: Response): void;
-  /** This is the last event, unless the call was cancelled. The error is undefined on success. */
+  /** `onEnd` is the last event, unless the call was cancelled. The error is undefined on success. */
   onEnd(error: RpcError | undefined): void;
 }
 

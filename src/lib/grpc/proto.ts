@@ -16,7 +16,7 @@ export interface Field<T> {
   readonly isRepeated: boolean;
   /** An absent field has this value. */
   readonly initial: T;
-  /** This is a function, so that messages may contain each other. */
+  /** `message` is a function, so that messages may contain each other. */
   readonly message?: () => MessageType<unknown>;
 }
 

@@ -55,7 +55,7 @@ export class ServerConnection {
   readonly #options: ServerConnectionOptions;
   readonly #http2: Http2Connection;
   readonly #calls = new Map<number, Call>();
-  /** This counts the unary handlers that run, also those whose client has cancelled the call. */
+  /** `#running` counts the unary handlers that run, also those whose client has cancelled the call. */
   #running = 0;
   readonly #runningMax: number;
   #partialBytes = 0;

@@ -24,7 +24,7 @@ export interface ResponseHead {
   readonly status: number;
   readonly headers: readonly Header[];
   readonly hasBody: boolean;
-  /** With status 101, this names the other protocol. */
+  /** With status 101, `upgrade` names the other protocol. */
   readonly upgrade?: string | undefined;
 }
 
@@ -53,7 +53,7 @@ export interface BodyWriter {
   readonly isFull: boolean;
 }
 
-/** This is the server's end of an exchange. */
+/** `ServerStream` is the server's end of an exchange. */
 export interface ServerStream extends BodyWriter {
   /** Sends the head. If the response has no body, this also ends it. */
   respond(head: ResponseHead): void;
@@ -61,12 +61,12 @@ export interface ServerStream extends BodyWriter {
 
 export type OnRequest = (head: RequestHead, stream: ServerStream) => BodyEvents;
 
-/** This is the client's end of an exchange. */
+/** `ResponseEvents` is the client's end of an exchange. */
 export interface ResponseEvents extends BodyEvents {
   onResponse(head: ResponseHead): void;
 }
 
-/** This is one end of a connection, without its socket. */
+/** `Connection` is one end of a connection, without its socket. */
 export interface Connection {
   /** These bytes wait for the socket. */
   readonly output: Uint8Array;

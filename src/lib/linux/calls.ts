@@ -64,7 +64,7 @@ export interface MountAttributes {
   readonly propagation: number;
   /** `MOUNT_ATTR.RDONLY` also applies to the mounts below the root. */
   readonly isRecursiveReadOnly?: boolean | undefined;
-  /** A user namespace. The files belong to the users to whom it maps their owners. */
+  /** `userNamespace` is a user namespace. The files belong to the users to whom it maps their owners. */
   readonly userNamespace?: number | undefined;
 }
 
@@ -79,7 +79,7 @@ export function openWithoutSymlinks(path: string): number {
   return fd;
 }
 
-/** A detached copy of the mount (and those below it) at `path` or of an open file; the fd is close-on-exec. */
+/** Returns a detached copy of the mount (and those below it) at `path` or of an open file; the fd is close-on-exec. */
 export function cloneMountTree(of: string | number, attributes: MountAttributes): number {
   const arena = new Arena();
   const isPath = typeof of === "string";
@@ -120,7 +120,9 @@ export function loadFileSystem(type: string): void {
   arena.release();
 }
 
-/** A detached new file system; the fd is close-on-exec. Option values are limited to 255 bytes by the kernel. */
+/**
+ * Returns a detached new file system; the fd is close-on-exec. Option values are limited to 255 bytes by the kernel.
+ */
 export function createFileSystem(type: string, options: Readonly<Record<string, string>>, attributes: number): number {
   const arena = new Arena();
   const context = systemCall("fsopen", `fsopen ${type}`, arena.string(type), 1);
@@ -151,7 +153,7 @@ export function openAt(directory: number, path: string, flags: number): number {
   return fd;
 }
 
-/** [read end, write end], both close-on-exec. */
+/** Returns the read end and the write end, both close-on-exec. */
 export function pipe(): readonly [number, number] {
   const arena = new Arena();
   const ends = new Int32Array(2);
@@ -162,7 +164,7 @@ export function pipe(): readonly [number, number] {
 
 export interface Terminal {
   readonly controller: number;
-  /** The descriptor for the process. */
+  /** `peer` is the descriptor for the process. */
   readonly peer: number;
 }
 
@@ -186,13 +188,16 @@ export function openTerminal(directory: number): Terminal {
 }
 
 /**
- * Another descriptor for the same file, close-on-exec. Bun's event loop accepts each descriptor for one purpose only.
+ * Returns another descriptor for the same file, close-on-exec. Bun's event loop accepts each descriptor for one purpose
+ * only.
  */
 export function duplicate(fd: number, lowest = 3): number {
   return systemCall("fcntl", "duplicate file", fd, F_DUPFD_CLOEXEC, lowest);
 }
 
-/** A counter (eventfd), close-on-exec. It becomes readable when eight bytes other than zero are written to it. */
+/**
+ * Returns a counter (eventfd), close-on-exec. It becomes readable when eight bytes other than zero are written to it.
+ */
 export function createEventFile(): number {
   return systemCall("eventfd2", "eventfd", 0, O.CLOEXEC);
 }
@@ -211,7 +216,7 @@ export function kill(pid: number, signal: number): boolean {
   return true;
 }
 
-/** Collects one child that has ended, without waiting. Undefined when there is none. */
+/** Collects one child that has ended, without waiting. Returns undefined when there is none. */
 export function reapChild(): { readonly pid: number; readonly status: number } | undefined {
   const arena = new Arena();
   const status = new Int32Array(1);
@@ -258,7 +263,7 @@ export function getExtendedAttribute(path: string, name: string): Uint8Array | u
   return length < 0 ? undefined : buffer.slice(0, length);
 }
 
-/** An anonymous file, e.g. for text that another library wants to read by path. */
+/** Returns an anonymous file, e.g. for text that another library wants to read by path. */
 export function createMemoryFile(name: string): number {
   const arena = new Arena();
   const fd = systemCall("memfd_create", "memfd_create", arena.string(name), 1);
@@ -266,7 +271,7 @@ export function createMemoryFile(name: string): number {
   return fd;
 }
 
-/** Device number as the kernel wants it in mknod. */
+/** Returns the device number as the kernel wants it in mknod. */
 export function deviceNumber(major: number, minor: number): number {
   return (minor & 0xff) | ((major & 0xfff) << 8) | ((minor & ~0xff) << 12);
 }

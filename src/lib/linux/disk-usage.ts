@@ -12,7 +12,7 @@ export interface DiskSpace {
 }
 
 export interface MeasureOptions {
-  /** Idle time after every `sliceMs` of work. */
+  /** `pauseMs` is the idle time after every `sliceMs` of work. */
   readonly pauseMs: number;
 }
 
@@ -22,7 +22,7 @@ const sliceMs = 4;
 const nestingMax = 500;
 const bytesPerBlock = 512;
 
-/** Zero for a missing path. Rejects for a tree that is nested too deeply. */
+/** Resolves with zero for a missing path. Rejects for a tree that is nested too deeply. */
 export async function measureDiskUsage(path: string, { pauseMs }: MeasureOptions): Promise<DiskSpace> {
   const walk = new Walk();
   try {
@@ -34,7 +34,7 @@ export async function measureDiskUsage(path: string, { pauseMs }: MeasureOptions
   }
 }
 
-/** A directory that is being read. */
+/** `Level` is a directory that is being read. */
 interface Level {
   readonly fd: number;
   names: string[];

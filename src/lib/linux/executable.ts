@@ -1,21 +1,21 @@
 /**
  * Assembles a static ELF program that makes a fixed list of system calls and then exits. It has no branches and ignores
- * the results. Such a process needs a few pages of memory, and no compiler is needed to build it. Pure.
+ * the results. Such a process needs a few pages of memory, and no compiler is needed to build it.
  */
 import { type Architecture, type SystemCall, systemCallNumberOn } from "./numbers.ts";
 
 export type Operand =
   /** A number is between 0 and 2^32 - 1. */
   | number
-  /** The address of this offset in the program's data. */
+  /** This argument is the address of this offset in the program's data. */
   | { readonly addressOf: number }
-  /** The four bytes at this offset in the program's data. */
+  /** This argument is the four bytes at this offset in the program's data. */
   | { readonly valueAt: number };
 
 /** Operands that are left out are 0. */
 export type Call = readonly [SystemCall, ...Operand[]];
 
-/** `data`: the first contents of the memory that the calls may read and write. */
+/** `data` has the first contents of the memory that the calls may read and write. */
 export function assemble(architecture: Architecture, calls: readonly Call[], data: Uint8Array): Uint8Array {
   const machine = machines[architecture];
   const code = [...calls, ["exit_group"] satisfies Call].flatMap(([call, ...operands]) => [
@@ -71,7 +71,7 @@ const machines: Readonly<Record<Architecture, Machine>> = { x64, arm64 };
 
 const elfHeaderBytes = 64;
 const programHeaderBytes = 56;
-/** The largest page of both architectures. */
+/** `pageBytes` is the largest page of both architectures. */
 const pageBytes = 0x10000;
 const segmentTypes = { load: 1, stack: 0x6474e551 } as const;
 const rights = { readExecute: 5, readWrite: 6 } as const;

@@ -1,6 +1,9 @@
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 
-/** Field 48 of `/proc/<pid>/stat` (proc_pid_stat(5)), counted from the one behind the name of the program. */
+/**
+ * The arguments are at field 48 of `/proc/<pid>/stat` (proc_pid_stat(5)), counted from the one behind the name of the
+ * program.
+ */
 const argumentsField = 48 - 3;
 
 /** Replaces `text` with `x` in the arguments of this process that `ps` shows. `process.argv` stays. */

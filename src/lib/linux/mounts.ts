@@ -3,12 +3,12 @@ import { basename, dirname, join } from "node:path/posix";
 import { MS } from "./numbers.ts";
 import { mount, unmount } from "./calls.ts";
 
-/** All mount points of this process. */
+/** Returns all mount points of this process. */
 export async function mountPoints(): Promise<readonly string[]> {
   return (await mounts()).map(({ point }) => point);
 }
 
-/** File systems whose calls wait for a server or a process, and do so for ever when that is gone. */
+/** The calls of these file systems wait for a server or a process, and do so for ever when that is gone. */
 const remoteTypes = /^(nfs4?|cifs|smb3|ceph|9p|virtiofs|lustre|afs|fuse.*)$/;
 
 /** Returns those of the absolute `paths` that lie on a remote file system. Symbolic links are not followed. */
@@ -34,8 +34,8 @@ async function mounts(): Promise<
 const isBelow = (path: string, root: string) => path === root || root === "/" || path.startsWith(`${root}/`);
 
 /**
- * The mount points at and below `path`. Links in its parents are followed. `path` itself is not looked at, because the
- * file system there may hang.
+ * Returns the mount points at and below `path`. Links in its parents are followed. `path` itself is not looked at,
+ * because the file system there may hang.
  */
 export async function mountPointsBelow(path: string): Promise<readonly string[]> {
   const real = join(await realpath(dirname(path)).catch(() => dirname(path)), basename(path));
@@ -44,7 +44,7 @@ export async function mountPointsBelow(path: string): Promise<readonly string[]>
 
 /** Unmounts `path` and everything below it. */
 export async function unmountTree(path: string): Promise<void> {
-  // Inner mounts first.
+  // Inner mounts go first.
   for (const point of (await mountPointsBelow(path)).toSorted((left, right) => right.length - left.length))
     unmount(point);
 }

@@ -3,11 +3,11 @@ import { systemCalls } from "./system-calls.ts";
 
 export type Architecture = "x64" | "arm64";
 
-/** The columns of `systemCalls`. */
+/** Each architecture has one column in `systemCalls`. */
 const columns = { x64: 0, arm64: 2 } as const;
 type Table = typeof systemCalls;
 
-/** The calls that both architectures have. */
+/** `SystemCall` names the calls that both architectures have. */
 export type SystemCall = {
   [Name in keyof Table]: -1 extends Table[Name][(typeof columns)[Architecture]] ? never : Name;
 }[keyof Table];
@@ -112,7 +112,7 @@ export const POLLIN = 1;
 export const F_DUPFD_CLOEXEC = 1030;
 export const CLOCK = { REALTIME: 0, BOOTTIME: 7 } as const;
 
-/** Only numbers below 64, so that a set of them fits a 64-bit mask. */
+/** The table has only numbers below 64, so that a set of them fits a 64-bit mask. */
 export const errnos = {
   EPERM: 1,
   ENOENT: 2,
@@ -168,7 +168,7 @@ const errnoTexts: Readonly<Partial<Record<ErrnoName, string>>> = {
   ELOOP: "too many levels of symbolic links",
 };
 
-/** Errors of sockets and of the kernel's network configuration, besides `errnos`. */
+/** `networkErrnos` has the errors of sockets and of the kernel's network configuration, besides `errnos`. */
 const networkErrnos = {
   EINTR: 4,
   ENXIO: 6,
@@ -200,12 +200,12 @@ const errnoNames: ReadonlyMap<number, string> = new Map(
   Object.entries({ ...errnos, ...networkErrnos }).map(([name, errno]) => [errno, name]),
 );
 
-/** `ENOENT` for 2; `errno 999` for a number without a name here. */
+/** Returns `ENOENT` for 2, and `errno 999` for a number without a name here. */
 export function errnoName(errno: number): string {
   return errnoNames.get(errno) ?? `errno ${errno}`;
 }
 
-/** The text of strerror(3), or the error's name. */
+/** Returns the text of strerror(3), or the error's name. */
 export function errnoText(errno: number): string {
   const name = errnoName(errno);
   return (errnoTexts as Readonly<Record<string, string>>)[name] ?? name;
@@ -248,7 +248,10 @@ export const signals = {
   SIGSYS: 31,
 } as const;
 
-/** `SIGQUIT`, `QUIT`, `3`, `SIGRTMIN+3` as image configurations write stop signals; undefined when it is none. */
+/**
+ * Parses `SIGQUIT`, `QUIT`, `3` or `SIGRTMIN+3`, as image configurations write stop signals. Returns undefined for
+ * other texts.
+ */
 export function parseSignal(text: string): number | undefined {
   if (/^\d+$/.test(text)) {
     const number = Number(text);

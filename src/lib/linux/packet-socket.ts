@@ -3,7 +3,7 @@ import { closeSync } from "node:fs";
 import { Arena, systemCall, SystemCallError } from "./system-call.ts";
 
 const AF_PACKET = 17;
-/** SOCK_DGRAM: the kernel writes and removes the Ethernet header. */
+/** With SOCK_DGRAM, the kernel writes and removes the Ethernet header. */
 const datagramNonblockCloexec = 2 | 0o4000 | 0o2000000;
 const packetBytesMax = 2048;
 
@@ -15,7 +15,7 @@ export class PacketSocket implements Disposable {
   readonly #protocol: number;
   readonly #interfaceIndex: number;
 
-  /** `protocol`: the EtherType, like 0x0806 for ARP. Needs CAP_NET_RAW. */
+  /** `protocol` is the EtherType, like 0x0806 for ARP. The socket needs CAP_NET_RAW. */
   constructor(protocol: number, interfaceIndex: number, filter?: PacketFilter) {
     this.#protocol = protocol;
     this.#interfaceIndex = interfaceIndex;
@@ -40,7 +40,7 @@ export class PacketSocket implements Disposable {
     arena.release();
   }
 
-  /** The next packet that has arrived. Undefined if there is none. */
+  /** Returns the next packet that has arrived, or undefined if there is none. */
   receive(): Uint8Array | undefined {
     const into = new Uint8Array(packetBytesMax);
     const arena = new Arena();

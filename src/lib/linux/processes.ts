@@ -6,7 +6,7 @@ import { systemCall, SystemCallError, trySystemCall } from "./system-call.ts";
 /** Names one process for ever, and may be stored. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** The boot of the machine, and the clock tick of it in which the process started. */
+  /** `birth` is the boot of the machine, and the clock tick of it in which the process started. */
   readonly birth: string;
 }
 
@@ -34,7 +34,7 @@ export function isAlive(identity: ProcessIdentity | undefined): identity is Proc
   return identity !== undefined && identifyProcess(identity.pid)?.birth === identity.birth;
 }
 
-/** A descriptor for the process (pidfd), close-on-exec. Undefined when it has ended. */
+/** Returns a descriptor for the process (pidfd), close-on-exec, or undefined if the process has ended. */
 export function openProcess(identity: ProcessIdentity | undefined): number | undefined {
   if (!isAlive(identity)) return undefined;
   const handle = trySystemCall("pidfd_open", identity.pid, 0);
@@ -54,8 +54,8 @@ export function signalProcess(identity: ProcessIdentity | undefined, signal: num
 }
 
 /**
- * Copies of open files of another process, close-on-exec: all of them or none. `handle` is from `openProcess`, `fds`
- * gives the number of each file in that process.
+ * Returns copies of open files of another process, close-on-exec: all of them or none. `handle` is from `openProcess`,
+ * `fds` gives the number of each file in that process.
  */
 export function copyFiles<Name extends string>(
   handle: number,

@@ -44,7 +44,7 @@ async function removeFile(path: Buffer): Promise<boolean> {
   return true;
 }
 
-/** `top`: the directory at depth 0. */
+/** `top` is the directory at depth 0. */
 async function removeDirectory(path: Buffer, depth: number, top: Buffer | undefined): Promise<void> {
   await withOpen(path, constants.O_DIRECTORY, async (fd) => {
     unprotect(fd);

@@ -12,7 +12,7 @@ const symbols = {
 
 let library: ReturnType<typeof dlopen<typeof symbols>>["symbols"] | undefined;
 
-/** A failed system call, shaped like node's errors (`code`, `errno`). */
+/** `SystemCallError` is a failed system call, shaped like node's errors (`code`, `errno`). */
 export class SystemCallError extends Error {
   override readonly name = "SystemCallError";
   readonly errno: number;
@@ -43,7 +43,7 @@ export function systemCall(call: SystemCall, what: string, ...args: (number | bi
   return result;
 }
 
-/** As `systemCall`, but a failure is returned as a negative errno. */
+/** Works like `systemCall`, but returns a failure as a negative errno. */
 export function trySystemCall(call: SystemCall, ...args: (number | bigint)[]): number {
   library ??= dlopen("libc.so.6", symbols).symbols;
   const [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0] = args;
@@ -71,7 +71,7 @@ export class Arena {
     return this.bytes(BigInt64Array.from(values));
   }
 
-  /** Call this after the system call. The use of `this` here keeps the memory alive until then. */
+  /** Call `release` after the system call. The use of `this` here keeps the memory alive until then. */
   release(): void {
     this.#kept.length = 0;
   }

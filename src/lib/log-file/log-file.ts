@@ -122,7 +122,7 @@ async function openFile(path: string): Promise<OpenFile> {
   return { handle, inode: ino, bytes: size, isTorn: size > 0 && last[0] !== newline };
 }
 
-/** All or nothing: a part that was written is removed. */
+/** Writes all or nothing: a part that was written is removed. */
 async function writeAll(file: OpenFile, bytes: Uint8Array): Promise<void> {
   const { handle } = file;
   let written = 0;

@@ -8,7 +8,7 @@ import type { HistogramData } from "./text-format.ts";
 
 export const lagBoundsSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
-/** Short enough to detect delays of heartbeats, long enough to cost nothing when idle. */
+/** The interval is short enough to detect delays of heartbeats, and long enough to cost nothing when idle. */
 const everyMs = 200;
 
 export class LoopLag {
@@ -32,7 +32,7 @@ export class LoopLag {
     this.#cancel?.();
   }
 
-  /** A copy, in seconds. */
+  /** Returns a copy, in seconds. */
   histogram(): HistogramData {
     return structuredClone(this.#seconds);
   }

@@ -1,6 +1,6 @@
 /**
- * Families of metrics with their series. A registry lives as long as what it counts. Values that are read from some
- * state go into a registry that is made for one scrape. Pure.
+ * A registry has families of metrics with their series. It lives as long as what it counts. Values that are read from
+ * some state go into a registry that is made for one scrape.
  */
 import { assert } from "#lib/base/index.ts";
 import { type Family, formatFamily, formatHistograms, type HistogramData } from "./text-format.ts";
@@ -33,7 +33,10 @@ export class Registry {
   }
 }
 
-/** A counter or a gauge. `labels` is a result of `formatLabels`. The owner bounds the number of different labels. */
+/**
+ * A `NumberFamily` is a counter or a gauge. `labels` is a result of `formatLabels`. The owner bounds the number of
+ * different labels.
+ */
 class NumberFamily {
   readonly #family: Family;
   readonly #values = new Map<string, number>();

@@ -12,7 +12,7 @@ export interface Value {
   /** The labels are a result of `formatLabels`. */
   readonly labels: string;
   readonly value: number;
-  /** The time of the measurement. The default is the time of the scrape. */
+  /** `atMs` is the time of the measurement. The default is the time of the scrape. */
   readonly atMs?: number;
 }
 
@@ -35,7 +35,7 @@ export function formatLabels(labels: Readonly<Record<string, string>>): string {
 
 export const joinLabels = (...labels: readonly string[]): string => labels.filter((each) => each !== "").join(",");
 
-/** Plain data, so that it can be sent to another thread. */
+/** A histogram is plain data here, so that it can be sent to another thread. */
 export interface HistogramData {
   /** The bounds are in rising order. */
   readonly bounds: readonly number[];

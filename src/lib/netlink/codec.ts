@@ -48,7 +48,7 @@ export class MessageWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** The backing buffer, for a send that takes a length. */
+  /** `buffer` is the backing buffer, for a send that takes a length. */
   get buffer(): Uint8Array {
     return this.#bytes;
   }
@@ -234,7 +234,7 @@ export function decodeMessages(datagram: Uint8Array): Message[] {
 /** Returns true when the table changed during the dump. The caller must dump again. */
 export const isInterruptedDump = (message: Message): boolean => (message.flags & NLM_F_DUMP_INTR) !== 0;
 
-/** An error or acknowledgement message. Errno 0 is success; `detail` is the kernel's own message, if any. */
+/** Decodes an error or an acknowledgement. Errno 0 is success; `detail` is the kernel's own message, if any. */
 export function decodeAcknowledgement(message: Message): { readonly errno: number; readonly detail: string } {
   const view = new DataView(message.body.buffer, message.body.byteOffset, message.body.length);
   const errno = 0 - view.getInt32(0, true);
@@ -246,14 +246,14 @@ export function decodeAcknowledgement(message: Message): { readonly errno: numbe
 
 export type Attributes = ReadonlyMap<number, Uint8Array>;
 
-/** Attribute values by type, flags stripped; of repeated types the last (lists: {@link decodeList}). */
+/** Returns the values by type, without flags. The last of a repeated type wins; {@link decodeList} reads lists. */
 export function decodeAttributes(bytes: Uint8Array): Attributes {
   const attributes = new Map<number, Uint8Array>();
   forEachAttribute(bytes, (type, value) => void attributes.set(type, value));
   return attributes;
 }
 
-/** The values of a list, i.e. of attributes that all have the same type. */
+/** Returns the values of a list, i.e. of attributes that all have the same type. */
 export function decodeList(bytes: Uint8Array): Uint8Array[] {
   const values: Uint8Array[] = [];
   forEachAttribute(bytes, (_type, value) => void values.push(value));

@@ -15,7 +15,7 @@ const CTA_PROTO = { number: 1, sourcePort: 2, destinationPort: 3 } as const;
 
 export interface Connection {
   readonly protocol: number;
-  /** Addresses of the first packet. Its destination may be a virtual address. */
+  /** `original` has the addresses of the first packet. Its destination may be a virtual address. */
   readonly original: Tuple;
   /** Addresses of the answers. Their source is the real endpoint. */
   readonly reply: Tuple;
@@ -46,7 +46,7 @@ export function forgetUnanswered(family: IpFamily, endpoints: ReadonlySet<string
   return forget(family, select, { mask: IPS.seenReply | IPS.destinationNat, bits: IPS.destinationNat });
 }
 
-/** `status`: which of the bits in `mask` a connection must have. */
+/** `status` says which of the bits in `mask` a connection must have. */
 function forget(
   family: IpFamily,
   select: (connection: Connection) => boolean,

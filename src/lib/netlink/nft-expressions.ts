@@ -12,7 +12,7 @@ export type Expression = (writer: MessageWriter) => void;
 
 export const registers = { verdict: 0, first: 8, last: 23 } as const;
 
-/** What happens to a packet: a final verdict, or another chain (`jump` returns, `goto` does not). */
+/** A verdict says what happens to a packet: a final verdict, or another chain (`jump` returns, `goto` does not). */
 export type Verdict =
   { readonly type: "accept" | "drop" | "return" } | { readonly type: "jump" | "goto"; readonly chain: string };
 
@@ -81,7 +81,7 @@ export const setMark = (from: number): Expression =>
   });
 
 const ctKeys = { state: 0, status: 2, protocol: 10 } as const;
-/** Values of `ct state` and `ct status` (in host order, as registers are). */
+/** `ctState` has the values of `ct state` and `ct status` (in host order, as registers are). */
 export const ctState = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;
 export const ctStatus = { dnat: 0x20 } as const;
 
@@ -118,7 +118,7 @@ export const compare = (register: number, how: keyof typeof comparisons, value: 
     writer.nested(3, () => void writer.attribute(NFTA_DATA.value, value));
   });
 
-/** register = (register & mask) ^ xor. */
+/** Computes register = (register & mask) ^ xor. */
 export const bitwise = (options: {
   readonly register: number;
   readonly mask: Uint8Array;
@@ -230,10 +230,12 @@ export const hasForeignSource = (scratch: number): Expression[] => [
   compare(scratch, "==", hostU32(0)),
 ];
 
-/** Ends the rule unless a program of this machine has a socket for the packet. Only for packets that arrive. */
+/**
+ * Ends the rule unless a program of this machine has a socket for the packet. It works only for packets that arrive.
+ */
 export const requireSocket = (scratch: number): Expression =>
   expression("socket", (writer) => {
-    // NFT_SOCKET_WILDCARD: any value will do.
+    // Any value of NFT_SOCKET_WILDCARD will do.
     writer.attributeU32be(1, 2);
     writer.attributeU32be(2, scratch);
   });
@@ -244,7 +246,7 @@ export const rejectWithReset = (): Expression =>
     writer.attributeU8(2, 0);
   });
 
-/** The codes of ICMP and of ICMPv6. */
+/** ICMP and ICMPv6 have different codes. */
 const portUnreachable = { IPv4: 3, IPv6: 4 } as const;
 
 export const rejectPortUnreachable = (family: IpFamily): Expression =>
@@ -255,7 +257,7 @@ export const rejectPortUnreachable = (family: IpFamily): Expression =>
 
 export const counter = (): Expression => expression("counter", () => undefined);
 
-/** A number as registers hold it. */
+/** Returns a number as registers hold it. */
 export function hostU32(value: number): Uint8Array {
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setUint32(0, value, true);
@@ -288,7 +290,7 @@ export function nameMatches(register: number, name: string, options: { readonly 
   return compare(register, "==", value);
 }
 
-/** `ct state <state>`: at least one of the bits. */
+/** Matches `ct state <state>`: at least one of the bits must be set. */
 export const connectionIs = (key: keyof typeof ctKeys, bits: number, scratch: number): Expression[] => [
   loadConnection(key, scratch),
   bitwise({ register: scratch, mask: hostU32(bits), xor: new Uint8Array(4) }),

@@ -45,7 +45,7 @@ const elementListBytesMax = 60_000;
 const VERDICT_DATA_TYPE = 0xffffff00;
 const setFlags = { interval: 0x4, map: 0x8, timeout: 0x10, dynamic: 0x20, concatenation: 0x80 } as const;
 
-/** Types of key parts, numbered as the `nft` tool knows them, so that it can print our sets. */
+/** `keyTypes` has the types of key parts, numbered as the `nft` tool knows them, so that it can print our sets. */
 const keyTypes = {
   number: { number: 4, bytes: 4 },
   IPv4: { number: 7, bytes: 4 },
@@ -54,7 +54,7 @@ const keyTypes = {
   port: { number: 13, bytes: 2 },
 } as const;
 type Part = keyof typeof keyTypes;
-/** `address`: one of the table's family. */
+/** `address` is an address of the table's family. */
 export type KeyType = Exclude<Part, IpFamily> | "address";
 
 export interface Element {
@@ -69,7 +69,7 @@ export interface Element {
 /** Collects operations of one transaction. Order matters: things must exist before they are named. */
 export class NftBatch {
   readonly #writer = new MessageWriter(4096);
-  /** A description of each message, for errors. The index is the message's sequence − 1. */
+  /** `#operations` has a description of each message, for errors. The index is the message's sequence − 1. */
   readonly #operations: string[] = ["begin batch"];
   readonly family: IpFamily;
   #lastStart = 0;
@@ -135,8 +135,8 @@ export class NftBatch {
   }
 
   /**
-   * A set, a map (`data`) or a verdict map (`data: "verdict"`). `dynamic`: rules may add elements, which time out.
-   * `intervals`: elements have a `keyEnd` and do not overlap; the key has several parts.
+   * Adds a set, a map (`data`) or a verdict map (`data: "verdict"`). With `dynamic`, rules may add elements, which time
+   * out. With `intervals`, elements have a `keyEnd` and do not overlap; the key has several parts.
    */
   addSet(
     table: string,
@@ -311,7 +311,7 @@ export class NftSocket implements Disposable {
     this.#netlink[Symbol.dispose]();
   }
 
-  /** All of it or nothing: throws NetlinkError naming the first operation that the kernel refused. */
+  /** Commits all or nothing. Throws NetlinkError naming the first operation that the kernel refused. */
   commit(batch: NftBatch): void {
     if (batch.isEmpty) return;
     const { writer, operations } = batch.finish();
@@ -328,7 +328,7 @@ export class NftSocket implements Disposable {
     if (!acknowledged) throw new NetlinkError("nf_tables: commit", 105, "no acknowledgement");
   }
 
-  /** The number of commits in this network namespace, by all programs. */
+  /** Returns the number of commits in this network namespace, by all programs. */
   generation(): number {
     const answer = this.#get("generation", NFT_MSG.getGeneration, () => undefined);
     const id = decodeAttributes(answer.body.subarray(4)).get(1);
@@ -392,7 +392,9 @@ export class NftSocket implements Disposable {
     });
   }
 
-  /** The packets of each rule with a counter, in the order of the rules. Empty when the table does not exist. */
+  /**
+   * Returns the packets of each rule with a counter, in the order of the rules. Empty when the table does not exist.
+   */
   counters(table: string): { readonly chain: string; readonly packets: number }[] {
     const messages = this.#unlessAbsent(() =>
       this.#dump(`rules of ${table}`, NFT_MSG.getRule, (writer) => writer.attributeString(1, table)),
@@ -445,7 +447,7 @@ export class NftSocket implements Disposable {
   }
 }
 
-/** The type number of a concatenation: six bits for each part. */
+/** Returns the type number of a concatenation: six bits for each part. */
 function concatenatedType(parts: readonly Part[]): number {
   return parts.reduce((type, part) => (type << 6) | keyTypes[part].number, 0) >>> 0;
 }

@@ -52,7 +52,7 @@ const RT_TABLE_MAIN = 254;
 /** Marks kubun's routes, so that left-over ones can be found. `ip route` shows it as `proto 86`. */
 export const RTPROT_KUBUN = 86;
 
-/** rtnetlink(7): how far a destination or address reaches. */
+/** A scope says how far a destination or address reaches (rtnetlink(7)). */
 export const scopes = { universe: 0, link: 253, host: 254 } as const;
 export type Scope = keyof typeof scopes;
 
@@ -64,12 +64,12 @@ export interface Link {
   readonly running: boolean;
   readonly mtu: number;
   readonly address: Uint8Array;
-  /** Index of the other end of a veth, in its own namespace; 0 = none. */
+  /** `peerIndex` is the index of the other end of a veth, in its own namespace. It is 0 if there is none. */
   readonly peerIndex: number;
 }
 
 export interface Route {
-  /** `10.42.0.0/24`; `0.0.0.0/0` or `::/0` for the default route. */
+  /** `destination` looks like `10.42.0.0/24`. It is `0.0.0.0/0` or `::/0` for the default route. */
   readonly destination: string;
   readonly interfaceIndex: number;
   readonly gateway?: string;
@@ -84,9 +84,11 @@ export interface RouteRequest {
   readonly preferredSource?: string;
   /** The gateway is reachable on the interface though no route says so. */
   readonly onlink?: boolean;
-  /** Through a device of `addVxlan`: network and machine to which the packets go, of either family. */
+  /**
+   * For a device of `addVxlan`, `tunnel` names the network and the machine to which the packets go, of either family.
+   */
   readonly tunnel?: { readonly id: number; readonly destination: string; readonly source?: string | undefined };
-  /** `local`: packets to it are delivered to this machine. */
+  /** With `local`, packets to the destination are delivered to this machine. */
   readonly type?: "unicast" | "local";
 }
 
@@ -94,7 +96,7 @@ interface AddressRequest {
   readonly interfaceIndex: number;
   /** The address has a prefix length: `10.42.0.1/32`. */
   readonly address: string;
-  /** `host`: the kernel does not choose the address as the source of packets to other machines. */
+  /** With `host`, the kernel does not choose the address as the source of packets to other machines. */
   readonly scope?: Scope;
 }
 
@@ -150,7 +152,7 @@ export class RouteSocket implements Disposable {
     });
   }
 
-  /** A device of a kind that needs no parameters, e.g. `dummy`. */
+  /** Adds a device of a kind that needs no parameters, e.g. `dummy`. */
   addDevice(options: { readonly name: string; readonly kind: string }): void {
     const flags = NLM_F.create | NLM_F.exclusive;
     this.#netlink.change(`add ${options.kind} ${options.name}`, RTM.newLink, flags, (writer) => {
@@ -160,7 +162,10 @@ export class RouteSocket implements Disposable {
     });
   }
 
-  /** A VXLAN device whose routes say where packets go, and which learns no addresses. Throws EEXIST if the name is taken. */
+  /**
+   * Adds a VXLAN device whose routes say where packets go, and which learns no addresses. Throws EEXIST if the name is
+   * taken.
+   */
   addVxlan(options: {
     readonly name: string;
     readonly port: number;
@@ -196,7 +201,7 @@ export class RouteSocket implements Disposable {
     );
   }
 
-  /** Any of name (the link must be down), MTU, MAC, group and master; `netnsFd` moves the link there. */
+  /** Sets any of name (the link must be down), MTU, MAC, group and master; `netnsFd` moves the link there. */
   setLink(
     index: number,
     change: {
@@ -205,7 +210,7 @@ export class RouteSocket implements Disposable {
       readonly mtu?: number;
       readonly mac?: Uint8Array;
       readonly netnsFd?: number;
-      /** Index of a bridge. The link becomes its port. */
+      /** `master` is the index of a bridge. The link becomes its port. */
       readonly master?: number;
     },
   ): void {
@@ -221,7 +226,8 @@ export class RouteSocket implements Disposable {
   }
 
   /**
-   * No IPv6 link-local address, so no router solicitations and no duplicate address detection. Before setting it up.
+   * The link gets no IPv6 link-local address, so it sends no router solicitations and detects no duplicate addresses.
+   * Call this before the link is set up.
    */
   disableIpv6Autoconfiguration(index: number): void {
     this.#netlink.change(`configure link ${index}`, RTM.newLink, 0, (writer) => {
@@ -232,7 +238,7 @@ export class RouteSocket implements Disposable {
     });
   }
 
-  /** Deleting one end of a veth deletes both. False when there is no such link. */
+  /** Deleting one end of a veth deletes both. Returns false when there is no such link. */
   deleteLink(index: number): boolean {
     return this.#unless(["ENODEV"], () =>
       this.#netlink.change(`delete link ${index}`, RTM.deleteLink, 0, (writer) => linkHeader(writer, { index })),
@@ -241,7 +247,7 @@ export class RouteSocket implements Disposable {
 
   /**
    * Deletes all links of a group at the price of one: the kernel waits some 15 ms for readers to leave, however many
-   * links go. False when there are none.
+   * links go. Returns false when there are none.
    */
   deleteLinkGroup(group: number): boolean {
     return this.#unless(["ENODEV"], () =>
@@ -296,7 +302,7 @@ export class RouteSocket implements Disposable {
     );
   }
 
-  /** Deletes only kubun's routes. False when there was none. */
+  /** Deletes only kubun's routes. Returns false when there was none. */
   deleteRoute(route: RouteRequest): boolean {
     return this.#unless(["ESRCH", "ENODEV"], () =>
       this.#netlink.change(`delete route ${route.destination}`, RTM.deleteRoute, 0, (writer) =>
@@ -306,7 +312,7 @@ export class RouteSocket implements Disposable {
   }
 
   /**
-   * The next machine on the way to an address. Returns undefined if the address is on the same segment. Throws
+   * Returns the next machine on the way to an address. Returns undefined if the address is on the same segment. Throws
    * ENETUNREACH.
    */
   gatewayTo(address: string): string | undefined {
@@ -318,7 +324,7 @@ export class RouteSocket implements Disposable {
     return decodeRoute(answer).gateway;
   }
 
-  /** Unicast routes of the main table. */
+  /** Returns the unicast routes of the main table. */
   routes(family: IpFamily): Route[] {
     return this.#netlink
       .dump("list routes", RTM.getRoute, (writer) => writer.u8(familyNumbers[family], 0, 0, 0, 0, 0, 0, 0).u32(0))
@@ -326,7 +332,7 @@ export class RouteSocket implements Disposable {
       .map(decodeRoute);
   }
 
-  /** A permanent neighbour entry, which makes ARP and neighbour discovery unnecessary. */
+  /** Sets a permanent neighbour entry, which makes ARP and neighbour discovery unnecessary. */
   setNeighbour(options: { readonly interfaceIndex: number; readonly address: string; readonly mac: Uint8Array }): void {
     const flags = NLM_F.create | NLM_F.replace;
     this.#netlink.change(`add neighbour ${options.address}`, RTM.newNeighbour, flags, (writer) => {
@@ -397,7 +403,7 @@ const localRoute = ({ address, interfaceIndex }: AddressRequest): RouteRequest =
   type: "local",
 });
 
-/** RT_SCOPE_NOWHERE, which in a deletion matches every scope. */
+/** RT_SCOPE_NOWHERE matches every scope in a deletion. */
 const scopeAny = 255;
 
 function routeScope(route: RouteRequest): number {

@@ -51,7 +51,10 @@ const NETLINK_CAP_ACK = 10;
 const NETLINK_EXT_ACK = 11;
 const MSG_DONTWAIT = 0x40;
 
-/** Room for the largest batch: 10k Services of five endpoints are about 8 MB. Only reserved when used. */
+/**
+ * The buffer has room for the largest batch: 10k Services of five endpoints are about 8 MB. It is only reserved when
+ * used.
+ */
 const sendBufferBytes = 256 << 20;
 const receiveBufferBytes = 16 << 20;
 /** The kernel fills dumps by pages, at most 32 KB a datagram. */
@@ -99,7 +102,7 @@ export class NetlinkSocket implements Disposable {
     this.#exchange(operation, type, NLM_F.request | NLM_F.ack | flags, body, () => undefined);
   }
 
-  /** One request with one answer. */
+  /** Sends one request, and returns its one answer. */
   get(operation: string, type: number, body: (writer: MessageWriter) => void): Message {
     let answer: Message | undefined;
     this.#exchange(operation, type, NLM_F.request | NLM_F.ack, body, (message) => (answer = message));
@@ -107,7 +110,7 @@ export class NetlinkSocket implements Disposable {
     return answer;
   }
 
-  /** All entries of a table. Repeats the dump when the table has changed during it. */
+  /** Returns all entries of a table. Repeats the dump when the table has changed during it. */
   dump(operation: string, type: number, body: (writer: MessageWriter) => void): Message[] {
     for (let attempt = 1; ; attempt++) {
       const messages: Message[] = [];
@@ -128,7 +131,7 @@ export class NetlinkSocket implements Disposable {
     arena.release();
   }
 
-  /** All queued messages, without waiting. */
+  /** Returns all queued messages, without waiting. */
   drain(): Message[] {
     const messages: Message[] = [];
     for (;;) {

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 
 const path = (name: string): string => `/proc/sys/${name}`;
 
-/** `net/ipv4/ip_forward` style names. Undefined when the kernel has no such setting. */
+/** `name` looks like `net/ipv4/ip_forward`. Returns undefined if the kernel has no such setting. */
 export function readSysctl(name: string): string | undefined {
   try {
     return readFileSync(path(name), "utf8").trim();

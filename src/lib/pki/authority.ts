@@ -13,9 +13,9 @@ export interface Authority extends KeyPair {
    * may trust only the older one of two authorities.
    */
   readonly published: KeyPair;
-  /** All certificates, PEM. */
+  /** `trusted` has all certificates, PEM. */
   readonly trusted: string;
-  /** All private keys, PEM. */
+  /** `keys` has all private keys, PEM. */
   readonly keys: string;
 }
 
@@ -33,18 +33,20 @@ export function parseAuthority(trusted: string, keys: string): Authority | undef
   return published && signing && { ...signing, published, trusted, keys };
 }
 
-/** The texts of a file with several certificates or keys, each with a line break at its end. */
+/** Returns the texts of a file with several certificates or keys, each with a line break at its end. */
 export function splitPem(text: string): readonly string[] {
   return (text.match(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+-----END \1-----/g) ?? []).map((each) => `${each}\n`);
 }
 
-/** Hash of the DER form, which does not depend on line breaks. Of a key, it is the `kid` of its tokens. */
+/**
+ * Returns the hash of the DER form, which does not depend on line breaks. The hash of a key is the `kid` of its tokens.
+ */
 export function fingerprintOf(pem: string): string {
   const der = pem.includes("BEGIN CERTIFICATE") ? new X509Certificate(pem).raw : publicDer(pem);
   return createHash("sha256").update(der).digest("base64url");
 }
 
-/** The certificate among `trusted` that has signed `certificate`. */
+/** Returns the certificate among `trusted` that has signed `certificate`. */
 export function issuerOf(certificate: string, trusted: string): string | undefined {
   const signed = new X509Certificate(certificate);
   return splitPem(trusted).find((each) => signed.verify(createPublicKey(each)));

@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, verify, X509Certificate } from "node:crypto";
 import type { CertificateContent, LeafContent } from "./encode-certificate.ts";
 
-/** Certificate and private key, both PEM. */
+/** The certificate and the private key are both in PEM. */
 export interface KeyPair {
   readonly certificate: string;
   readonly key: string;
@@ -15,7 +15,7 @@ const dayMs = 86_400_000;
 /** The encoder is loaded on first use: a restart with valid certificates signs none. */
 const loadEncoder = () => import("./encode-certificate.ts");
 
-/** A self-signed authority. It can sign leaf certificates, but no other authorities. */
+/** Returns a self-signed authority. It can sign leaf certificates, but no other authorities. */
 export async function createAuthority(request: CertificateContent): Promise<KeyPair> {
   const { key } = createKey();
   return { certificate: (await loadEncoder()).encodeAuthority(key, request), key };
@@ -36,7 +36,7 @@ export async function signCertificate(
   return (await loadEncoder()).encodeLeaf(authority, publicKey, request);
 }
 
-/** A new P-256 key pair: PKCS #8 and SPKI, PEM. */
+/** Creates a P-256 key pair as PKCS #8 and SPKI, in PEM. */
 export function createKey(): { readonly key: string; readonly publicKey: string } {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return {
@@ -92,7 +92,7 @@ export function isPublicKey(pem: string): boolean {
   }
 }
 
-/** Proves that the sender of `text` has a key. `publicKey`: SPKI, PEM. */
+/** Proves that the sender of `text` has a key. `publicKey` is SPKI in PEM. */
 export const keyProof = {
   create: (key: string, text: string): string => sign("sha256", Buffer.from(text), key).toString("base64"),
   isValid: (publicKey: string, text: string, proof: string): boolean =>

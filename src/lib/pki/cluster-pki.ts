@@ -19,7 +19,7 @@ import { type AuthorityTexts, rotateAuthority, type RotationStep } from "./rotat
 export interface ClusterPki {
   /** Signs servers and clients of the cluster. */
   readonly ca: Authority;
-  /** The API server's serving certificate. */
+  /** `apiServer` is the API server's serving certificate. */
   readonly apiServer: KeyPair;
   /**
    * Signs both certificates of a connection from an API server to a kubelet. So no other client certificate is valid on
@@ -42,11 +42,11 @@ export interface ClusterPki {
   readonly etcdClient: KeyPair;
   /** Signs the certificates for connections between Raft members. */
   readonly peerCa: Authority;
-  /** The key pair of this server's Raft member. It is undefined with an external etcd. */
+  /** `peer` is the key pair of this server's Raft member. It is undefined with an external etcd. */
   readonly peer: KeyPair | undefined;
-  /** Private keys of ServiceAccount tokens, ES256, PEM. The first one signs, all verify. */
+  /** `tokenKeys` has the private keys of ServiceAccount tokens (ES256, PEM). The first one signs, and all verify. */
   readonly tokenKeys: readonly string[];
-  /** Proves to other nodes which server this is, and decrypts what they send. PEM. */
+  /** `nodeKey`, in PEM, proves to other nodes which server this is, and decrypts what they send. */
   readonly nodeKey: string;
 }
 
@@ -64,7 +64,7 @@ export interface ClusterPkiOptions {
   readonly isInCluster?: boolean;
 }
 
-/** Common name of the certificate that API servers show to extension servers. */
+/** `frontProxyName` is the common name of the certificate that API servers show to extension servers. */
 export const frontProxyName = "front-proxy-client";
 
 /**
@@ -72,7 +72,7 @@ export const frontProxyName = "front-proxy-client";
  * and all nodes are locked out when an authority is not valid. Other certificates are simply issued again.
  */
 const authorityTimes = { nowMs: 86_400_000, validDays: 36_525 };
-/** File names without extension, and the names in the certificates. */
+/** `authorityNames` has file names without extension, and the names in the certificates. */
 export const authorityNames = {
   ca: "kubun-ca",
   "kubelet-client-ca": "kubun-kubelet-client-ca",
@@ -81,7 +81,7 @@ export const authorityNames = {
   "peer-ca": "kubun-peer-ca",
 } as const;
 export type AuthorityName = keyof typeof authorityNames;
-/** The file of `ClusterPki.tokenKeys`, without extension. */
+/** `tokenKeyName` is the file of `ClusterPki.tokenKeys`, without extension. */
 export const tokenKeyName = "service-account";
 
 const leafDays = 365;
@@ -147,7 +147,7 @@ export async function loadOrCreateClusterPki(options: ClusterPkiOptions): Promis
   };
 }
 
-/** The files that a joining server needs to issue its own certificates, by name in its `pki` folder. */
+/** Returns the files that a joining server needs to issue its own certificates, by name in its `pki` folder. */
 export function authorityFiles(pki: ClusterPki): Readonly<Record<string, string>> {
   const files: Record<string, string> = { [`${tokenKeyName}.key`]: pki.tokenKeys.join("") };
   for (const [name, { trusted, keys }] of Object.entries(authoritiesOf(pki))) {
@@ -165,7 +165,10 @@ export const authoritiesOf = (pki: ClusterPki): Readonly<Record<AuthorityName, A
   "peer-ca": pki.peerCa,
 });
 
-/** A new authority that can replace the one of this name, or a new key of ServiceAccount tokens, without certificate. */
+/**
+ * Returns a new authority that can replace the one of this name, or a new key of ServiceAccount tokens, without
+ * certificate.
+ */
 export async function createSuccessor(name: AuthorityName | typeof tokenKeyName, nowMs: number): Promise<KeyPair> {
   if (name === tokenKeyName) return { certificate: "", key: createKey().key };
   // Some programs find the issuer of a certificate by name alone.
@@ -191,7 +194,7 @@ export function rotateAuthorityFiles(
   return true;
 }
 
-/** Fingerprint of the public key, also of one without certificate. */
+/** Returns the fingerprint of the public key, also of one without certificate. */
 const ownerOf = (pem: string): string =>
   pem.includes("BEGIN CERTIFICATE") ? describeCertificate(pem, "").publicKeyFingerprint : fingerprintOf(pem);
 
@@ -279,7 +282,7 @@ class PkiFiles {
     return made;
   }
 
-  /** A file with keys, at first with one. */
+  /** Returns the text of a file with keys, which has one key at first. */
   key(name: string): string {
     const existing = this.#read(`${name}.key`);
     if (existing) return existing;

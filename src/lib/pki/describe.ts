@@ -4,13 +4,15 @@ import { fingerprintOf, issuerOf, splitPem } from "./authority.ts";
 
 export interface CertificateFacts {
   readonly commonName: string;
-  /** DNS names and addresses. */
+  /** `names` has DNS names and addresses. */
   readonly names: readonly string[];
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
   readonly fingerprint: string;
   readonly publicKeyFingerprint: string;
-  /** Fingerprint of the authority that has signed it; empty when none of `trusted` has. */
+  /**
+   * `issuer` is the fingerprint of the authority that has signed the certificate. It is empty if none of `trusted` has.
+   */
   readonly issuer: string;
 }
 

@@ -25,7 +25,7 @@ const dayMs = 86_400_000;
 const oids = { commonName: "2.5.4.3", organization: "2.5.4.10", ecdsaWithSha256: "1.2.840.10045.4.3.2" };
 const usageOids = { client: asn.id_kp_clientAuth, server: asn.id_kp_serverAuth };
 
-/** A self-signed certificate for `key`. Both are PEM. */
+/** Returns a self-signed certificate for `key`. Both are PEM. */
 export function encodeAuthority(key: string, content: CertificateContent): string {
   const subject = nameOf(content);
   const subjectPublicKeyInfo = publicKeyInfoOf(key);
@@ -43,7 +43,7 @@ export function encodeAuthority(key: string, content: CertificateContent): strin
   });
 }
 
-/** A certificate for `publicKey` that ends no later than its authority. Keys and certificates are PEM. */
+/** Returns a certificate for `publicKey` that ends no later than its authority. Keys and certificates are PEM. */
 export function encodeLeaf(
   authority: { readonly certificate: string; readonly key: string },
   publicKey: string,
@@ -83,7 +83,7 @@ function signed(key: string, fields: Partial<asn.TBSCertificate>): string {
   return new X509Certificate(Buffer.from(der)).toString();
 }
 
-/** PrintableString where it can hold the text, like Go's crypto/x509. */
+/** Uses PrintableString where it can hold the text, like Go's crypto/x509. */
 function nameOf({ commonName, organizations = [] }: CertificateContent): asn.Name {
   const part = (type: string, text: string): asn.RelativeDistinguishedName => {
     const isPrintable = /^[A-Za-z0-9 '()+,\-./:=?]*$/.test(text);
@@ -107,7 +107,7 @@ function validityOf({ nowMs, validDays }: CertificateContent, latestMs: number):
 const publicKeyInfoOf = (pem: string): asn.SubjectPublicKeyInfo =>
   AsnConvert.parse(createPublicKey(pem).export({ type: "spki", format: "der" }), asn.SubjectPublicKeyInfo);
 
-/** RFC 5280 §4.2.1.2, method 1. */
+/** Follows method 1 of RFC 5280 §4.2.1.2. */
 const keyIdOf = ({ subjectPublicKey }: asn.SubjectPublicKeyInfo): Buffer =>
   createHash("sha1").update(Buffer.from(subjectPublicKey)).digest();
 

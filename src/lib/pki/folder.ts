@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { writePrivate } from "#lib/base/io.ts";
 
-/** The keys and certificates of one node, as PEM files. `file` is a name such as `ca.crt`. */
+/** `PkiFolder` has the keys and certificates of one node, as PEM files. `file` is a name such as `ca.crt`. */
 export interface PkiFolder {
   /** Messages name this path. */
   readonly path: string;

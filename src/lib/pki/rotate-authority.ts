@@ -3,13 +3,16 @@ import { fingerprintOf, splitPem } from "./authority.ts";
 import type { KeyPair } from "./certificate.ts";
 
 /**
- * `trust`: the new authority is trusted, too. `sign`: it signs the certificates of the nodes. `serve`: also those that
- * programs outside of the cluster verify. `remove`: no other authority is trusted.
+ * After `trust`, the new authority is trusted, too. After `sign`, it signs the certificates of the nodes, and after
+ * `serve` also those that programs outside of the cluster verify. After `remove`, no other authority is trusted.
  */
 export const rotationSteps = ["trust", "sign", "serve", "remove"] as const;
 export type RotationStep = (typeof rotationSteps)[number];
 
-/** PEM lists, as in the files of an authority. The key of ServiceAccount tokens has no certificates. */
+/**
+ * `AuthorityTexts` has PEM lists, as in the files of an authority. The key of ServiceAccount tokens has no
+ * certificates.
+ */
 export interface AuthorityTexts {
   readonly certificates: string;
   readonly keys: string;

@@ -19,7 +19,7 @@ const context = "kubun sealed text 1";
 const nonce = Buffer.alloc(12);
 const tagBytes = 16;
 
-/** `publicKey`: SPKI, PEM. Returns base64. */
+/** `publicKey` is SPKI in PEM. Returns base64. */
 export function seal(publicKey: string, text: string): string {
   const once = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const sender = once.publicKey.export({ type: "spki", format: "der" });

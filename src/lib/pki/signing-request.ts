@@ -62,13 +62,13 @@ export async function isSignedByOwnKey(request: Uint8Array<ArrayBuffer>): Promis
 }
 
 export interface KeyAndRequest {
-  /** PKCS #8 in PEM. */
+  /** `key` is PKCS #8 in PEM. */
   readonly key: string;
   /** The request is DER. */
   readonly request: Uint8Array;
 }
 
-/** A new key, and a request for its certificate. */
+/** Returns a new key, and a request for its certificate. */
 export async function createSigningRequest(dnsNames: readonly string[]): Promise<KeyAndRequest> {
   const x509 = await loadX509();
   const names = dnsNames.map((value) => ({ type: "dns" as const, value }));
@@ -87,7 +87,7 @@ const algorithms: Readonly<Record<string, KeyAlgorithm>> = {
 
 type KeyAlgorithm = { readonly name: string; readonly [parameter: string]: unknown };
 
-/** A new key of a type such as `ED25519`, `ECDSAP256` or `RSA3072`, and a request without names. */
+/** Returns a new key of a type such as `ED25519`, `ECDSAP256` or `RSA3072`, and a request without names. */
 export function createKeyRequest(keyType: string): Promise<KeyAndRequest> {
   const algorithm = algorithms[keyType];
   return algorithm ? createRequest(algorithm, []) : Promise.reject(new Error(`unknown key type ${keyType}`));

@@ -18,7 +18,7 @@ export const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA
 /** Certificates are valid from this long before they are signed, because clocks of different machines differ. */
 export const backdateMs = 5 * 60_000;
 
-/** Positive and always of the same length (RFC 5280 §4.1.2.2). */
+/** A serial number is positive and always of the same length (RFC 5280 §4.1.2.2). */
 export function randomSerial(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   bytes[0] = (bytes[0]! & 0x7f) | 0x40;

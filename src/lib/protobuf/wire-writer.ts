@@ -36,7 +36,7 @@ export class WireWriter {
     this.#at = this.#buffer.length;
   }
 
-  /** This counts the bytes written so far. `endBlock` needs the value from before the field was written. */
+  /** `length` counts the bytes written so far. `endBlock` needs the value from before the field was written. */
   get length(): number {
     return this.#buffer.length - this.#at;
   }

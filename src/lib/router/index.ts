@@ -1,7 +1,7 @@
 /** Routes requests by method and path. It wraps Hono. */
 import { Hono } from "hono";
 
-/** `parameter`: the value of `:name` in the path of the route; else empty. */
+/** `parameter` is the value of `:name` in the path of the route, and is empty if the route has none. */
 export type RouteHandler<Context> = (context: Context, parameter: string) => Promise<Response>;
 
 /** The keys of `routes` are a method and a path: `DELETE /tokens/:id`. */

@@ -4,7 +4,7 @@
  */
 import { type BirpcReturn, createBirpc } from "birpc";
 
-/** The functions that one side offers, by name. Arguments and results must be structured clones. */
+/** `Functions` has the functions that one side offers, by name. Arguments and results must be structured clones. */
 export type Functions<T> = { readonly [Name in keyof T]: (...parameters: never[]) => unknown };
 
 export interface ChannelOptions {
@@ -14,7 +14,7 @@ export interface ChannelOptions {
   readonly functions?: object;
 }
 
-/** One end of a channel. `Remote` is the type of the `functions` of the other end. */
+/** A `Channel` is one end of a channel. `Remote` is the type of the `functions` of the other end. */
 export class Channel<Remote extends Functions<Remote> = object> {
   readonly #rpc: BirpcReturn<Record<string, AnyFunction>, object, false>;
   #onMessage: (message: unknown) => void = () => {};

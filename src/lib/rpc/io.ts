@@ -11,9 +11,9 @@ export interface Thread<Remote extends Functions<Remote>> {
 }
 
 export interface ThreadOptions {
-  /** The file that calls `serveThread`. See `startThread`. */
+  /** `entry` is the file that calls `serveThread`. See `startThread`. */
   readonly entry: `src/${string}.ts`;
-  /** The subject of error messages, such as "the thread of the history". */
+  /** `name` is the subject of error messages, such as "the thread of the history". */
   readonly name: string;
   /** Is called once if the thread fails or ends by itself. Pending and later calls reject with the same error. */
   readonly onExit?: (error: Error) => void;

@@ -7,11 +7,17 @@ export interface Site {
    */
   readonly files: ReadonlyMap<string, string | Uint8Array>;
   readonly contentSecurityPolicy: string;
-  /** The answer for unknown paths outside of `assets/`: the page of a single-page application, or an error page. */
+  /**
+   * `fallback` is the answer for unknown paths outside of `assets/`: the page of a single-page application, or an error
+   * page.
+   */
   readonly fallback?: { readonly file: string; readonly status: 200 | 404 };
 }
 
-/** The index of a stored site. Bodies are stored under their hashes, so no part of a request becomes a file name. */
+/**
+ * `SiteIndex` is the index of a stored site. Bodies are stored under their hashes, so no part of a request becomes a
+ * file name.
+ */
 export interface SiteIndex extends Omit<Site, "files"> {
   readonly files: Readonly<Record<string, StoredFile>>;
 }

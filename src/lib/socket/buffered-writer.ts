@@ -61,7 +61,7 @@ export class BufferedWriter {
     this.#writer.flush();
   }
 
-  /** The socket's `drain` callback calls this. */
+  /** The socket's `drain` callback calls `drained`. */
   drained(): void {
     if (!this.isFull) return;
     this.#writer.drained();
@@ -70,7 +70,7 @@ export class BufferedWriter {
     if (!this.#queue.isOver) this.#events.onDrained?.();
   }
 
-  /** The socket's `close` callback calls this. */
+  /** The socket's `close` callback calls `closed`. */
   closed(): void {
     this.#writer.closed();
     this.#queue.clear();

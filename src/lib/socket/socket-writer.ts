@@ -13,7 +13,7 @@ export type WritableSocket = Pick<Socket<unknown>, "write" | "end" | "terminate"
 
 /** A source holds the bytes for a socket. It is usually one end of a protocol, written without I/O. */
 export interface OutputSource {
-  /** The next bytes to write. The array is empty if there are none. */
+  /** `output` is the next bytes to write. The array is empty if there are none. */
   readonly output: Uint8Array;
   /** The socket has taken the first `count` bytes of `output`. */
   sent(count: number): void;
@@ -33,7 +33,7 @@ export interface SocketWriterOptions {
 }
 
 export class SocketWriter {
-  /** This counts the bytes that the socket has taken. */
+  /** `writtenBytes` counts the bytes that the socket has taken. */
   writtenBytes = 0;
   readonly #source: OutputSource;
   readonly #lingerMs: number | undefined;
@@ -106,13 +106,13 @@ export class SocketWriter {
     else if (this.#state === "writable" || this.#state === "blocked") this.#setPaused(socket, source.isPaused ?? false);
   }
 
-  /** The socket's `drain` callback calls this. */
+  /** The socket's `drain` callback calls `drained`. */
   drained(): void {
     if (this.#state === "blocked") this.#state = "writable";
     this.flush();
   }
 
-  /** The socket's `close` callback calls this. */
+  /** The socket's `close` callback calls `closed`. */
   closed(): void {
     this.#state = "closed";
     this.#socket = undefined;

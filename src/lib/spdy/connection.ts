@@ -60,7 +60,7 @@ export class SpdyConnection {
     return stream;
   }
 
-  /** Ends the byte stream after a GOAWAY. Idempotent. */
+  /** Ends the byte stream after a GOAWAY. The call is idempotent. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     await this.send({ type: "goAway", lastStreamId: 0, status: 0 }).catch(() => undefined);

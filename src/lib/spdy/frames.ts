@@ -37,7 +37,7 @@ const controlTypes = {
 const finFlag = 1;
 const initialWindowSetting = 7;
 
-/** Length of the body that follows this frame header. */
+/** Returns the length of the body that follows this frame header. */
 export const bodyLengthOf = (head: Uint8Array): number => (head[5]! << 16) | (head[6]! << 8) | head[7]!;
 
 export function decodeFrame(head: Uint8Array, body: Uint8Array, decompress: BlockCodec): SpdyFrame {

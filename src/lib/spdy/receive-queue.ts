@@ -1,6 +1,6 @@
 /** Received bytes of one SPDY stream. `push` waits while the reader is behind, which stops the whole connection. */
 
-/** Unread bytes at which `push` waits. */
+/** `unreadBytesMax` is the number of unread bytes at which `push` waits. */
 const unreadBytesMax = 1024 * 1024;
 
 export class ReceiveQueue {

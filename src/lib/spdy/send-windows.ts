@@ -34,7 +34,7 @@ export class SendWindows {
     this.#add(streamId, -bytes);
   }
 
-  /** WINDOW_UPDATE. Stream 0 is the connection. */
+  /** Handles WINDOW_UPDATE. Stream 0 is the connection. */
   update(streamId: number, delta: number): void {
     if (streamId === 0) this.#connection += delta;
     else this.#add(streamId, delta);
@@ -42,7 +42,7 @@ export class SendWindows {
     this.wake();
   }
 
-  /** SETTINGS. The new initial window changes open streams by the difference. */
+  /** Handles SETTINGS. The new initial window changes open streams by the difference. */
   setInitial(bytes: number): void {
     for (const id of this.#streams.keys()) this.#add(id, bytes - this.#initial);
     this.#initial = bytes;

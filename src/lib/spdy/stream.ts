@@ -3,7 +3,7 @@ import type { SendableFrame, SpdyHeaders } from "./frames.ts";
 import { ReceiveQueue } from "./receive-queue.ts";
 import type { SendWindows } from "./send-windows.ts";
 
-/** The connection, as its streams see it. */
+/** `StreamConnection` is the connection, as its streams see it. */
 export interface StreamConnection {
   readonly isClosed: boolean;
   readonly windows: SendWindows;
@@ -32,7 +32,10 @@ export class SpdyStream {
     this.#received = new ReceiveQueue((bytes) => connection.onRead(id, bytes));
   }
 
-  /** The bytes from the peer. Errors when the stream is reset or the connection closes before the peer's end. */
+  /**
+   * The stream has the bytes from the peer. It fails when the stream is reset or the connection closes before the
+   * peer's end.
+   */
   get readable(): ReadableStream<Uint8Array> {
     return this.#received.readable;
   }
@@ -58,7 +61,7 @@ export class SpdyStream {
     }
   }
 
-  /** Nothing more is written. Idempotent. */
+  /** Nothing more is written. The call is idempotent. */
   async end(): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -73,19 +76,19 @@ export class SpdyStream {
     }
   }
 
-  /** The connection calls this method when the peer has sent bytes. Resolves when the reader is not far behind. */
+  /** The connection calls `receive` when the peer has sent bytes. Resolves when the reader is not far behind. */
   receive(bytes: Uint8Array): Promise<void> {
     return this.#received.push(bytes);
   }
 
-  /** The connection calls this method when the peer writes nothing more. */
+  /** The connection calls `receiveEnd` when the peer writes nothing more. */
   receiveEnd(): void {
     this.#isPeerEnded = true;
     this.#received.end();
     if (this.#isEnded) this.#connection.onDone(this.id);
   }
 
-  /** The connection calls this method when both directions are over. */
+  /** The connection calls `fail` when both directions are over. */
   fail(error: Error): void {
     this.#isEnded = true;
     this.#received.fail(error);

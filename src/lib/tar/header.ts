@@ -10,12 +10,12 @@ export type EntryType =
   | "blockDevice"
   | "directory"
   | "fifo"
-  /** A header that describes the next entry, or all following ones. The caller reads its content. */
+  /** Such a header describes the next entry, or all following ones. The caller reads its content. */
   | "pax"
   | "paxGlobal"
   | "gnuName"
   | "gnuLink"
-  /** A file with holes in GNU's own format. The reader makes a `file` of it. */
+  /** This type is a file with holes in GNU's own format. The reader makes a `file` of it. */
   | "gnuSparse"
   | "other";
 
@@ -147,7 +147,7 @@ function decode(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 }
 
-/** Octal, or GNU's base 256 for numbers that are too large. */
+/** Parses octal, or GNU's base 256 for numbers that are too large. */
 export function parseNumber(bytes: Uint8Array): number {
   if (bytes[0]! & 0x80) {
     let value = BigInt(bytes[0]! & 0x7f);

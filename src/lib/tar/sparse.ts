@@ -2,7 +2,7 @@
 import { blockBytes, cString, parseNumber } from "./header.ts";
 
 export interface SparseMap {
-  /** The size of the whole file. */
+  /** `size` is the size of the whole file. */
   readonly size: number;
   /** The content of the entry is these parts of the file, in this order. The rest is zeros. */
   readonly regions: readonly { readonly offset: number; readonly length: number }[];
@@ -13,7 +13,7 @@ type NextBlock = () => Promise<Uint8Array>;
 const numbersMax = 200_000;
 const fieldBytes = 12;
 
-/** GNU's own format: the map is in the header, and in blocks behind it. */
+/** In GNU's own format, the map is in the header, and in blocks behind it. */
 export async function readGnuMap(header: Uint8Array, next: NextBlock): Promise<SparseMap> {
   const numbers: number[] = [];
   for (let part = header.subarray(386, 483); ; part = (await next()).subarray(0, 505)) {
@@ -25,7 +25,7 @@ export async function readGnuMap(header: Uint8Array, next: NextBlock): Promise<S
   return mapOf(parseNumber(header.subarray(483, 495)), numbers);
 }
 
-/** Format 1.0 of pax: the content begins with the number of regions and the map, as decimal lines. */
+/** In format 1.0 of pax, the content begins with the number of regions and the map, as decimal lines. */
 export async function readPaxMap(realSize: Uint8Array, next: NextBlock): Promise<SparseMap> {
   const numbers: number[] = [];
   for (let rest = ""; numbers.length <= 2 * (numbers[0] ?? 0) && numbers.length <= numbersMax + 1;) {

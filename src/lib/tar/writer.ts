@@ -27,7 +27,7 @@ export async function* writeTar(entries: Iterable<NewEntry>): AsyncIterable<Uint
 
 const typeFlags = { file: "0", symlink: "2", directory: "5" } as const;
 
-/** Eleven octal digits. */
+/** The size field has eleven octal digits. */
 const sizeMax = 8 ** 11 - 1;
 const encode = (text: string) => new TextEncoder().encode(text);
 

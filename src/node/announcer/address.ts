@@ -20,8 +20,8 @@ export type AddressEvent =
   | { readonly type: "announcer is silent" };
 
 /**
- * `announce`: tell all neighbours that the address is here. `return`: tell them that the other machine has it. `ask`: read
- * the role from the API.
+ * `announce` tells all neighbours that the address is here, and `return` that the other machine has it. `ask` reads the
+ * role from the API.
  */
 export type AddressAction = "announce" | "return" | "ask" | undefined;
 
@@ -49,8 +49,8 @@ export function nextState(
 const unansweredMax = 4;
 
 /**
- * Whether a machine has fallen silent. Its kernel answers, so a slow agent does not count as a dead machine. A machine that
- * has never answered is in another network segment, and says nothing.
+ * Detects whether a machine has fallen silent. Its kernel answers, so a slow agent does not count as a dead machine. A
+ * machine that has never answered is in another network segment, and says nothing.
  */
 export class MachineWatch {
   /** The next question goes to this address, or to all machines if it is absent. */
@@ -62,7 +62,7 @@ export class MachineWatch {
     this.#unanswered = 0;
   }
 
-  /** Call this before each question, after reading all answers. */
+  /** Call `isSilent` before each question, after reading all answers. */
   get isSilent(): boolean {
     return this.hardwareAddress !== undefined && this.#unanswered >= unansweredMax;
   }

@@ -9,14 +9,14 @@ import { type Cancel, canonicalIp, familyOf, type IpFamily, type Logger, type Wo
 import { type AddressEvent, type AddressState, MachineWatch, nextState } from "./address.ts";
 import { announcement, answerTo, type NeighbourPacket, question } from "./packets.ts";
 
-/** A network device, for one IP family. */
+/** A `NeighbourDevice` is a network device for one IP family. */
 export interface NeighbourDevice {
   readonly hardwareAddress: Uint8Array;
   /** Makes questions for the address arrive. Returns the function that ends this. */
   listenFor(address: string): () => void;
   /** `to` is a hardware address. If it is absent, the packet goes to all machines. */
   send(packet: NeighbourPacket, to?: Uint8Array): void;
-  /** All packets that have arrived since the last call. */
+  /** Returns all packets that have arrived since the last call. */
   receive(): readonly NeighbourPacket[];
   close(): void;
 }
@@ -28,7 +28,7 @@ export interface AnnouncerOptions {
   readonly nodes: Informer<Node>;
   readonly client: Client;
   readonly nodeName: string;
-  /** The name of the device through which clients reach the address. Undefined if there is none. */
+  /** Returns the name of the device through which clients reach the address, or undefined if there is none. */
   readonly deviceFor: (address: string) => string | undefined;
   readonly openDevice: (name: string, family: IpFamily) => NeighbourDevice;
 }
@@ -39,10 +39,9 @@ export interface Announcer {
 
 interface Address {
   readonly service: string;
-  /** Key of its device. */
   readonly deviceKey: string;
   readonly stopListening: () => void;
-  /** The node that announces the address. */
+  /** `announcer` is the node that announces the address. */
   announcer: string;
   state: AddressState;
   /** Announcements still to be sent. Some neighbours miss the first ones. */
@@ -88,7 +87,7 @@ class NodeAnnouncer implements Announcer {
     for (const device of this.#devices.values()) device.close();
   }
 
-  /** `ips`: at most one of each IP family. */
+  /** `ips` has at most one of each IP family. */
   #follow(service: Service, ips: readonly string[]): void {
     const key = keyOf(service);
     const { nodeName } = this.#options;
@@ -137,7 +136,7 @@ class NodeAnnouncer implements Announcer {
     this.#devices.delete(deviceKey);
   }
 
-  /** `claimant`: the hardware address of the other machine that claims the address. */
+  /** `claimant` is the hardware address of the other machine that claims the address. */
   #happened(ip: string, event: AddressEvent, claimant?: Uint8Array): void {
     const address = this.#addresses.get(ip)!;
     const { state, action } = nextState(address.state, event);

@@ -5,7 +5,7 @@ import type { NeighbourPacket, Party } from "./packets.ts";
 export const etherTypeArp = 0x0806;
 export const broadcast = new Uint8Array(6).fill(255);
 
-/** Hardware type Ethernet, protocol IPv4, and the lengths of their addresses. */
+/** The header has the hardware type Ethernet, the protocol IPv4, and the lengths of their addresses. */
 const header = [0, 1, 8, 0, 6, 4] as const;
 const packetBytes = 28;
 

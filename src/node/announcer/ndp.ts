@@ -14,20 +14,20 @@ const options = { solicitation: 1, advertisement: 2 } as const;
 const allNodes = "ff02::1";
 const at = { nextHeader: 6, hopLimit: 7, source: 8, type: 40, checksum: 42, target: 48, options: 64 } as const;
 
-/** The bytes by which the kernel can pick these packets out of all IPv6 traffic. */
+/** By these bytes, the kernel can pick these packets out of all IPv6 traffic. */
 export const ndpFilter = [
   { offset: at.nextHeader, values: [icmpv6] },
   { offset: at.type, values: [types.solicitation, types.advertisement] },
 ] as const;
 
-/** The multicast group in which neighbours ask for an address. */
+/** Returns the multicast group in which neighbours ask for an address. */
 export function solicitedNodeGroup(address: string): string {
   const group = ipBytes("ff02::1:ff00:0");
   group.set(ipBytes(address).subarray(13), 13);
   return formatIpBytes(group);
 }
 
-/** RFC 2464 §7. */
+/** Maps a multicast group to its hardware address (RFC 2464 §7). */
 const hardwareAddressOf = (group: string): Uint8Array => Uint8Array.of(0x33, 0x33, ...ipBytes(group).subarray(12));
 
 /**
@@ -99,7 +99,7 @@ function findOption(bytes: Uint8Array, type: number): Uint8Array | undefined {
   return undefined;
 }
 
-/** Over both addresses, the length, the protocol and the message (RFC 8200 §8.1). */
+/** The checksum goes over both addresses, the length, the protocol and the message (RFC 8200 §8.1). */
 function checksum(bytes: Uint8Array): number {
   let sum = bytes.length - at.type + icmpv6;
   for (let index: number = at.source; index < bytes.length; index += 2) sum += (bytes[index]! << 8) | bytes[index + 1]!;

@@ -26,9 +26,12 @@ export interface Zone {
   readonly domain: string;
   readonly ttl: number;
   readonly serial: number;
-  /** Address of this server, for the zone's NS record. */
+  /** `address` is the address of this server, for the zone's NS record. */
   readonly address: string;
-  /** Networks of the cluster. Reverse names of all their addresses belong to the zone and are never forwarded. */
+  /**
+   * `networks` are the networks of the cluster. Reverse names of all their addresses belong to the zone and are never
+   * forwarded.
+   */
   readonly networks: readonly Cidr[];
   service(key: string): Service | undefined;
   slices(serviceKey: string): readonly EndpointSlice[];
@@ -39,13 +42,13 @@ export interface Zone {
 
 export type Resolution =
   | ({ readonly type: "answer" } & Answer)
-  /** An ExternalName Service: the answer is this record and the records of the target. */
+  /** The answer for an ExternalName Service is this record and the records of the target. */
   | { readonly type: "alias"; readonly record: DnsRecord; readonly target: string }
   /** The name does not belong to the zone. */
   | { readonly type: "forward" };
 
 export interface NameAndType {
-  /** Lower case, no final dot. */
+  /** `name` is in lower case, without the final dot. */
   readonly name: string;
   readonly type: number;
 }
@@ -64,7 +67,7 @@ export function resolveName(question: NameAndType, zone: Zone): Resolution {
   return address === undefined ? forward : reverse(address, question, zone);
 }
 
-/** The address that a name below `in-addr.arpa` or `ip6.arpa` stands for (RFC 1035 §3.5, RFC 3596 §2.5). */
+/** Returns the address that a name below `in-addr.arpa` or `ip6.arpa` stands for (RFC 1035 §3.5, RFC 3596 §2.5). */
 export function reversedAddress(name: string): string | undefined {
   if (!name.endsWith(".arpa")) return undefined;
   const [, zone, ...parts] = name.split(".").reverse();
@@ -98,7 +101,7 @@ function below(labels: readonly string[], question: NameAndType, zone: Zone): Re
   return absent(zone);
 }
 
-/** `labels`: everything before `svc`. */
+/** `labels` has everything before `svc`. */
 function serviceName(labels: readonly string[], question: NameAndType, zone: Zone): Resolution {
   const namespace = labels.at(-1);
   const name = labels.at(-2);
@@ -162,7 +165,7 @@ function onePort(owner: Owner, port: string, protocol: string): Resolution {
 
 type ServiceRecord = DnsRecord & { readonly type: "SRV" };
 
-/** The SRV records of one named port, each with the address of its target. */
+/** Returns the SRV records of one named port, each with the address of its target. */
 function portRecords(owner: Owner, port: string, protocol: string): { record: ServiceRecord; address: string }[] {
   const { service, zone, question } = owner;
   const common = { name: question.name, ttl: zone.ttl, type: "SRV", priority: 0 } as const;
@@ -216,7 +219,7 @@ function externalName({ service, question, zone }: Owner): Resolution {
 }
 
 /**
- * `labels`: everything before `pod`. Any address in any namespace has an answer: it only repeats the question, and
+ * `labels` has everything before `pod`. Any address in any namespace has an answer: it only repeats the question, and
  * namespaces without Services are not known here.
  */
 function podName(labels: readonly string[], question: NameAndType, zone: Zone): Resolution {
@@ -241,7 +244,7 @@ function reverse(address: string, question: NameAndType, zone: Zone): Resolution
   return zone.networks.some((network) => cidrHas(network, address)) ? absent(zone) : forward;
 }
 
-/** Host names of an endpoint. Only endpoints of headless Services have one. */
+/** Returns the host names of an endpoint. Only endpoints of headless Services have one. */
 function endpointHosts(slice: EndpointSlice, address: string, zone: Zone): string[] {
   const service = zone.service(`${slice.metadata.namespace}/${slice.metadata.labels?.[serviceNameLabel]}`);
   if (service === undefined || !isHeadless(service)) return [];

@@ -25,7 +25,7 @@ export class AnswerCache {
     return this.#entries.size;
   }
 
-  /** A copy with the remaining lifetimes, or undefined. The caller sets the message's id. */
+  /** Returns a copy with the remaining lifetimes, or undefined. The caller sets the message's id. */
   get(key: string, nowMs: number): Uint8Array | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
@@ -55,8 +55,8 @@ export class AnswerCache {
 }
 
 /**
- * The shortest lifetime of all records; for a negative answer that of its SOA (RFC 2308 §5). Returns undefined if the
- * answer cannot be cached.
+ * Returns the shortest lifetime of all records; for a negative answer that of its SOA (RFC 2308 §5). Returns undefined
+ * if the answer cannot be cached.
  */
 function lifetimeOf(
   message: Uint8Array,

@@ -15,13 +15,13 @@ export interface DnsOptions {
   /** The informer is shared with other components, and is running. */
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
-  /** The cluster IP in the resolv.conf of pods. Every node answers it itself, without NAT. */
+  /** `address` is the cluster IP in the resolv.conf of pods. Every node answers it itself, without NAT. */
   readonly address: string;
   /** The default is 53. With 0, the server takes any port that is free for both UDP and TCP. */
   readonly port?: number;
   /** The default is `cluster.local`. */
   readonly domain?: string;
-  /** Service and pod CIDRs. Reverse lookups of addresses in them are never forwarded. */
+  /** `networks` has the Service and pod CIDRs. Reverse lookups of addresses in them are never forwarded. */
   readonly networks?: readonly string[];
   /** The default is the name servers in the host's /etc/resolv.conf. */
   readonly upstreamServers?: readonly string[];
@@ -114,7 +114,7 @@ class NodeDns implements Dns {
     await destroyDns(this.#options);
   }
 
-  /** Port 0: a port that the kernel picks for UDP may be taken for TCP, so another one is tried. */
+  /** With port 0, a port that the kernel picks for UDP may be taken for TCP, so another one is tried. */
   async #listen(port: number): Promise<void> {
     const options = { server: this.#server, log: this.#log, hostname: this.#options.address };
     for (let attempt = 1; ; attempt++) {

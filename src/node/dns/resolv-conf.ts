@@ -1,7 +1,7 @@
 import { isIp } from "#lib/base/index.ts";
-/** /etc/resolv.conf (resolv.conf(5)). Pure. */
+/** Parses /etc/resolv.conf (resolv.conf(5)). */
 
-/** Name servers in order, without those in `skip`; at most three, as resolvers have it. */
+/** Returns name servers in order, without those in `skip`; at most three, as resolvers have it. */
 export function nameServers(text: string, skip: ReadonlySet<string>): string[] {
   const servers = text.split("\n").flatMap((line) => {
     const [keyword, address = ""] = line

@@ -80,7 +80,7 @@ export class DnsServer {
     this.#options = options;
   }
 
-  /** `message` may be reused by the caller after this returns. `source`: the client's address. */
+  /** `message` may be reused by the caller after this returns. `source` is the client's address. */
   handle(message: Uint8Array, source: string, transport: Transport, reply: Reply): void {
     const key = transport === "udp" ? this.#repeats.keyOf(message, this.#options.zone) : undefined;
     const repeated = key === undefined ? undefined : this.#repeats.get(key);
@@ -287,7 +287,8 @@ function bytesMax(query: Query, transport: Transport): number {
 }
 
 /**
- * Answer records of another server, of the types that can be encoded again. Names inside of records may be compressed.
+ * Returns the answer records of another server, of the types that can be encoded again. Names inside of records may be
+ * compressed.
  */
 function answersOf(message: Uint8Array): DnsRecord[] {
   return (locateRecords(message) ?? []).flatMap((place): DnsRecord[] => {

@@ -7,7 +7,7 @@ const packetsMax = 128;
 
 export class DnsUdpListener {
   #socket: Bun.udp.Socket<"uint8array"> | undefined;
-  /** Data, port and address of each packet in turn, as `sendMany` takes them. */
+  /** `#outbox` has the data, port and address of each packet in turn, as `sendMany` takes them. */
   #outbox: (Uint8Array | number | string)[] = [];
 
   /** Rejects when the port is taken. Port 0: the kernel picks one. */

@@ -7,9 +7,9 @@ import { decodeQuestion, u16 } from "./wire.ts";
 
 export interface HostUpstreamOptions {
   readonly world: World;
-  /** `/etc/resolv.conf`; read again when it changes. */
+  /** `resolvConf` is the path of `/etc/resolv.conf`, which is read again when it changes. */
   readonly resolvConf: string;
-  /** Addresses of this DNS server itself: questions to them would come back. */
+  /** `skip` has the addresses of this DNS server itself: questions to them would come back. */
   readonly skip: ReadonlySet<string>;
   /** The default is the name servers in `resolvConf`. */
   readonly servers?: readonly string[];
@@ -128,7 +128,7 @@ interface Pending {
   readonly reject: (error: Error) => void;
 }
 
-/** One connected UDP socket with many questions under way. */
+/** An `UdpAsker` is one connected UDP socket with many questions under way. */
 class UdpAsker {
   readonly #world: World;
   readonly #server: string;

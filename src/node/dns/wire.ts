@@ -1,6 +1,6 @@
 /**
- * Codec for DNS messages (RFC 1035, 2782, 6891). It reads queries, and of answers the header, question and lifetimes;
- * it writes answers. Every lookup of every pod passes here, and this codec takes half the time of a general one. Pure.
+ * This codec is for DNS messages (RFC 1035, 2782, 6891). It reads queries, and of answers the header, question and
+ * lifetimes; it writes answers. Every lookup of every pod passes here, and it takes half the time of a general one.
  */
 import { ipBytes } from "#lib/base/index.ts";
 
@@ -22,9 +22,12 @@ export type ResponseCode = keyof typeof responseCodes;
 
 export const headerBytes = 12;
 export const classIn = 1;
-/** Largest datagram for clients without EDNS (RFC 1035 §4.2.1). */
+/** `plainDatagramBytes` is the largest datagram for clients without EDNS (RFC 1035 §4.2.1). */
 export const plainDatagramBytes = 512;
-/** Largest datagram with EDNS, whatever the client offers. It fits into an Ethernet frame, also through tunnels. */
+/**
+ * `datagramBytesMax` is the largest datagram with EDNS, whatever the client offers. It fits into an Ethernet frame,
+ * also through tunnels.
+ */
 export const datagramBytesMax = 1232;
 export const messageBytesMax = 65_535;
 const labelBytesMax = 63;
@@ -34,11 +37,14 @@ export interface Query {
   readonly id: number;
   readonly opcode: number;
   readonly recursionDesired: boolean;
-  /** Lower case, without the final dot; empty for the root. */
+  /** `name` is in lower case, without the final dot. It is empty for the root. */
   readonly name: string;
   readonly type: number;
   readonly class: number;
-  /** End of the question. Answers repeat its bytes unchanged, because clients check upper and lower case. */
+  /**
+   * `questionEnd` is the end of the question. Answers repeat its bytes unchanged, because clients check upper and lower
+   * case.
+   */
   readonly questionEnd: number;
   /** If `edns` is absent, the client does not know EDNS. */
   readonly edns?: { readonly datagramBytes: number; readonly dnssecOk: boolean };
@@ -64,7 +70,7 @@ export type DnsRecord = { readonly name: string; readonly ttl: number } & (
       readonly serial: number;
       readonly minimumTtl: number;
     }
-  /** Ready-made data, e.g. from another server's answer; no compressed names inside. */
+  /** `data` is already encoded, e.g. from another server's answer. It must have no compressed names. */
   | { readonly type: "raw"; readonly number: number; readonly data: Uint8Array }
 );
 
@@ -140,7 +146,7 @@ function decodeEdns(message: Uint8Array, start: number): Query["edns"] | "FORMER
   return undefined;
 }
 
-/** Positions of the records of an answer. Undefined when it is malformed. */
+/** A `RecordPlace` has the positions of a record in an answer. */
 export interface RecordPlace {
   readonly section: "answer" | "authority" | "additional";
   readonly nameStart: number;
@@ -173,7 +179,7 @@ export function locateRecords(message: Uint8Array): RecordPlace[] | undefined {
   return places;
 }
 
-/** A name that may be compressed. Undefined when it is malformed or loops. */
+/** Decodes a name that may be compressed. Returns undefined if it is malformed or loops. */
 export function decodeName(message: Uint8Array, start: number): string | undefined {
   const labels: string[] = [];
   let at = start;
@@ -203,7 +209,10 @@ function skipName(message: Uint8Array, start: number): number | undefined {
   return undefined;
 }
 
-/** One at a time: {@link encodeAnswer} returns a view into its buffer, valid until the next call. */
+/**
+ * The encoder writes one answer at a time: {@link encodeAnswer} returns a view into its buffer, valid until the next
+ * call.
+ */
 export class AnswerEncoder {
   readonly #bytes = new Uint8Array(messageBytesMax);
   #length = 0;
@@ -371,7 +380,7 @@ export class AnswerEncoder {
 
 const optBytes = 11;
 
-/** A query as a stub resolver would send it. */
+/** Returns a query as a stub resolver would send it. */
 export function encodeQuery(options: {
   readonly id: number;
   readonly name: string;
@@ -388,7 +397,7 @@ export function encodeQuery(options: {
   return Uint8Array.from(bytes);
 }
 
-/** An error without a question, for messages whose question cannot be read. */
+/** Returns an error without a question, for messages whose question cannot be read. */
 export function encodeError(message: Uint8Array, code: ResponseCode): Uint8Array {
   const bytes = new Uint8Array(headerBytes);
   bytes.set(message.subarray(0, 2));
@@ -397,7 +406,7 @@ export function encodeError(message: Uint8Array, code: ResponseCode): Uint8Array
   return bytes;
 }
 
-/** The answer without its records and with the TC flag: the client asks again over TCP. */
+/** Returns the answer without its records and with the TC flag: the client asks again over TCP. */
 export function truncated(message: Uint8Array, questionEnd: number): Uint8Array {
   const bytes = message.slice(0, questionEnd);
   bytes[2] = byte(bytes, 2) | 2;

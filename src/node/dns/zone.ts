@@ -14,7 +14,7 @@ export interface LiveZoneOptions {
   readonly networks: readonly Cidr[];
 }
 
-/** Short, so that clients notice new endpoints of a headless Service during a roll-out. */
+/** The TTL is short, so that clients notice new endpoints of a headless Service during a roll-out. */
 const ttlSeconds = 5;
 
 export interface LiveZone extends Zone {

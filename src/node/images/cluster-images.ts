@@ -26,7 +26,7 @@ export interface ClusterImagesOptions {
 
 export interface Loaded<Result> {
   readonly result: Result;
-  /** One for each name that other nodes will not know. */
+  /** There is one warning for each name that other nodes will not know. */
   readonly warnings: readonly string[];
 }
 
@@ -72,7 +72,7 @@ export class ClusterImages {
     this.#entries.stop();
   }
 
-  /** `image`: as a pod names it. */
+  /** `image` is written as a pod names it. */
   async stateOf(image: string): Promise<NameState> {
     await this.#known;
     const reference = fullName(image);

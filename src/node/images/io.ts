@@ -4,7 +4,7 @@ import { type BlobSource, download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
 import type { Peer } from "./plan.ts";
 
-/** PEM. Kubelets have certificates of `ca` for the name of their node. */
+/** All fields are in PEM. Kubelets have certificates of `ca` for the name of their node. */
 export interface PeerTls {
   readonly ca: string;
   readonly cert: string;

@@ -11,7 +11,7 @@ export function objectNameOf(reference: string, architecture: string): string {
   return `${words.slice(0, 200).replace(/^-|-$/g, "")}-${architecture}-${checksum}`;
 }
 
-/** `other`: the name does not mean the image of the cluster here. `missing` includes an older version. */
+/** `other` means that the name does not mean the image of the cluster here. `missing` includes an older version. */
 export type NameState = "present" | "missing" | "other";
 
 export function stateOf(entry: ClusterImage | undefined, local: TaggedImage | undefined): NameState {
@@ -31,8 +31,9 @@ export interface Peer {
 const peersMax = 8;
 
 /**
- * First the nodes that list the name in their status, in random order, so that the first node does not serve all others.
- * Then the node on which the image was loaded. Then any others, because a status is late and has only 50 images.
+ * First come the nodes that list the name in their status, in random order, so that the first node does not serve all
+ * others. Then comes the node on which the image was loaded. Any others follow, because a status is late and has only
+ * 50 images.
  */
 export function peersOf({ spec }: ClusterImage, shuffled: readonly Node[], own: string): readonly Peer[] {
   const others = shuffled.filter(({ metadata }) => metadata.name !== own);

@@ -28,7 +28,7 @@ import {
 import type { Backend } from "#node/proxy/index.ts";
 import { type FailureStatus, tooLarge } from "./local-replies.ts";
 
-/** Sends requests to endpoints. `ConnectionPool` of `lib/http` implements this. */
+/** Sends requests to endpoints. `ConnectionPool` of `lib/http` implements this interface. */
 export interface Upstream {
   /** No event is called before this method has returned. */
   request(server: Server, head: RequestHead, events: ResponseEvents): BodyWriter;
@@ -47,13 +47,13 @@ export interface ExchangeOptions {
   readonly bodyBytesMax: number;
   /** Returns the endpoint for the next attempt, if there is one. It must not be among those that have `refused`. */
   readonly selectEndpoint: (refused: readonly Backend[]) => Backend | undefined;
-  /** The exchange calls this before it sends the request to `endpoint`. */
+  /** The exchange calls `onAttemptStart` before it sends the request to `endpoint`. */
   readonly onAttemptStart: (endpoint: Backend) => void;
-  /** The exchange calls this when `endpoint` has not accepted a connection. */
+  /** The exchange calls `onConnectFailure` when `endpoint` has not accepted a connection. */
   readonly onConnectFailure: (endpoint: Backend) => void;
   /** Returns the headers that the client gets with the response of an endpoint. */
   readonly filterResponseHeaders: (headers: readonly Header[]) => readonly Header[];
-  /** The exchange calls this exactly once for each `onAttemptStart`, however the attempt ends. */
+  /** The exchange calls `onAttemptEnd` exactly once for each `onAttemptStart`, however the attempt ends. */
   readonly onAttemptEnd: (endpoint: Backend) => void;
   /** Answers the client in place of an endpoint. The exchange calls this last, and only if no response has begun. */
   readonly sendLocalReply: (status: FailureStatus, message: string) => void;

@@ -61,7 +61,7 @@ export class HeldRequests {
     };
   }
 
-  /** The proxy calls this after a change of the Service or of its endpoints. */
+  /** The proxy calls `check` after a change of the Service or of its endpoints. */
   check(service: string): void {
     for (const [request, release] of this.#waiting.get(service) ?? []) if (request.isServable()) release();
   }

@@ -45,7 +45,7 @@ export interface IngressOptions extends RoutingInformers {
   readonly onCertificates: (certificates: ReadonlyMap<number, readonly RouteCertificate[]>) => void;
   /** Without this, no request is counted or held, and a canary gets no share of its own. */
   readonly measured?: MeasuredServices;
-  /** The proxy calls this at the end of each request. */
+  /** The proxy calls `onRecord` at the end of each request. */
   readonly onRecord?: ((record: RequestRecord) => void) | undefined;
 }
 
@@ -65,7 +65,7 @@ export interface Client {
 
 interface RouteMatch {
   readonly route: Route;
-  /** This is the path of the request as routes see it. */
+  /** `path` is the path of the request as routes see it. */
   readonly path: string;
 }
 

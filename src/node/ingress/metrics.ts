@@ -12,7 +12,7 @@ class Series {
   receivedBytes = 0;
   sentBytes = 0;
 
-  /** `Ingress shop/web`; empty for requests without a route. */
+  /** `owner` looks like `Ingress shop/web`. It is empty for requests without a route. */
   constructor(owner: string) {
     const [kind = "", namespace = "", name = ""] = owner.split(/[ /]/);
     this.labels = formatLabels({ kind, namespace, name });

@@ -4,14 +4,14 @@ import type { BodyEvents, Header, RequestHead, ResponseHead, ServerStream } from
 import type { Backend } from "#node/proxy/index.ts";
 
 export interface RequestRecord {
-  /** This is the head as the client has sent it. */
+  /** `head` is the head as the client has sent it. */
   readonly head: RequestHead;
   readonly clientAddress: string;
   /** The owner of the route is, for example, `Ingress shop/web`. It is undefined if no route matches. */
   readonly owner: string | undefined;
-  /** This is `namespace/name` of the Service, if its requests are measured. */
+  /** `measured` is `namespace/name` of the Service, if its requests are measured. */
   readonly measured?: string | undefined;
-  /** This endpoint was tried last. */
+  /** `endpoint` is the one that was tried last. */
   readonly endpoint: Backend | undefined;
   /** The status is 499, as in nginx, if the client has gone before the response began. */
   readonly status: number;
@@ -24,7 +24,7 @@ export interface RequestRecord {
 
 export interface Recording {
   readonly clock: Pick<Clock, "monotonicMs">;
-  /** The stream calls this once, at the end of its request. */
+  /** The stream calls `onRecord` once, at the end of its request. */
   readonly onRecord: (record: RequestRecord) => void;
 }
 

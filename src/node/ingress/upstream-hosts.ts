@@ -70,7 +70,7 @@ export class UpstreamHosts {
     if (isUnused(host, this.#clock.monotonicMs())) this.#hosts.delete(key);
   }
 
-  /** This counts the endpoints that have an entry. */
+  /** `size` counts the endpoints that have an entry. */
   get size(): number {
     return this.#hosts.size;
   }

@@ -12,9 +12,9 @@ export interface KubeletBase {
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
   readonly nodeName: string;
-  /** It holds the directories and volumes of pods. */
+  /** `directory` holds the directories and volumes of pods. */
   readonly directory: string;
-  /** Drivers of devices and volumes register and mount below it. */
+  /** Drivers of devices and volumes register and mount below `driverDirectory`. */
   readonly driverDirectory: string;
 }
 

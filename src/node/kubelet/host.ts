@@ -40,8 +40,8 @@ export interface KubeletHost {
    */
   writeVolume(directory: string, files: readonly VolumeFile[], owner: VolumeOwner): Promise<void>;
   /**
-   * Gives a directory tree to the group `gid`, as `fsGroup` demands: group access, and set-group-id directories. `policy`:
-   * the pod's `fsGroupChangePolicy`.
+   * Gives a directory tree to the group `gid`, as `fsGroup` demands: group access, and set-group-id directories.
+   * `policy` is the pod's `fsGroupChangePolicy`.
    */
   setGroup(directory: string, gid: number, policy?: string): Promise<void>;
   /**
@@ -51,11 +51,11 @@ export interface KubeletHost {
   resolveBelow(root: string, relative: string): Promise<string>;
   /** Checks or creates a hostPath. Rejects with upstream's message `hostPath type check failed: …`. */
   prepareHostPath(path: string, type: string): Promise<void>;
-  /** The machine's own resolv.conf. */
+  /** Returns the machine's own resolv.conf. */
   resolvConf(): Promise<DnsConfig>;
   machine(): Promise<Machine>;
   usage(): Promise<MachineUsage>;
-  /** The file system that holds `path`. */
+  /** Returns the file system that holds `path`. */
   fileSystem(path: string): Promise<FileSystemUsage>;
   httpGet(request: HttpProbeRequest): Promise<HttpProbeResponse>;
   /** Rejects with a message as in Go: `dial tcp 10.42.0.5:80: connect: connection refused`. */
@@ -76,7 +76,7 @@ export type OpenedPath =
   | { readonly type: "file"; readonly size: number; readonly content: ReadableStream<Uint8Array> };
 
 export interface VolumeFile {
-  /** Relative to the volume. */
+  /** `path` is relative to the volume. */
   readonly path: string;
   readonly content: Uint8Array;
   readonly mode: number;
@@ -100,7 +100,7 @@ export interface Machine {
   readonly memoryBytes: number;
   /** `hugePages` holds what is set aside, for each size that the kernel has. */
   readonly hugePages: readonly HugePages[];
-  /** The size of the file system that holds the kubelet's directory. */
+  /** `diskBytes` is the size of the file system that holds the kubelet's directory. */
   readonly diskBytes: number;
   readonly pidsMax: number;
 }
@@ -113,7 +113,7 @@ export interface HttpProbeRequest {
 
 export interface HttpProbeResponse {
   readonly status: number;
-  /** The first 10 KiB. */
+  /** `body` has the first 10 KiB. */
   readonly body: string;
   /** `location` is set for a redirect. The host does not follow redirects. */
   readonly location?: string;

@@ -1,5 +1,5 @@
 /**
- * The kubelet: runs the containers of this node's pods as the API demands, and reports their status to the API. This
+ * The kubelet runs the containers of this node's pods as the API demands, and reports their status to the API. This
  * file joins the parts. What to do about a pod is decided in pod/plan.ts.
  */
 import { createEventRecorder, createInformer, resourceReferences } from "#api/client/index.ts";
@@ -30,7 +30,7 @@ export interface Kubelet {
   readonly api: KubeletApi;
   /** With these gRPC methods, programs of the node read its pods. */
   readonly podsApi: PodsApi["methods"];
-  /** It is the Node as last read or written. */
+  /** `node` is the Node as last read or written. */
   readonly node: Node | undefined;
 }
 

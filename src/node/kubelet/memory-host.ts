@@ -7,7 +7,7 @@ import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, Machine, VolumeF
 export interface MemoryHost extends KubeletHost {
   readonly files: ReadonlyMap<string, string>;
   readonly directories: ReadonlySet<string>;
-  /** Files of the volumes, by directory. */
+  /** `volumes` has the files of the volumes, by directory. */
   readonly volumes: ReadonlyMap<string, readonly VolumeFile[]>;
   /** The key is the mount point. */
   readonly mounts: ReadonlyMap<string, NfsShare | Disk>;
@@ -15,7 +15,7 @@ export interface MemoryHost extends KubeletHost {
   put(path: string, content: string | undefined): void;
   /** Creates a socket, or replaces it by one with another id. `undefined` removes it. */
   putSocket(path: string, id: string | undefined): void;
-  /** Zero by default. */
+  /** The usage of a path is zero until it is set. */
   setDiskUsage(path: string, usage: DiskSpace): void;
   /** Answers probes and hooks over HTTP. By default, the connection is refused. */
   onHttp: (request: HttpProbeRequest) => HttpProbeResponse | Promise<HttpProbeResponse>;

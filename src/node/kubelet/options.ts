@@ -18,9 +18,9 @@ export interface KubeletOptions {
   readonly runtime: Runtime;
   readonly host: KubeletHost;
   readonly nodeName: string;
-  /** It holds the directories and volumes of pods. */
+  /** `directory` holds the directories and volumes of pods. */
   readonly directory: string;
-  /** It holds the logs of containers (`pod-logs.ts`). The default is `<directory>/logs`. */
+  /** `logDirectory` holds the logs of containers (`pod-logs.ts`). The default is `<directory>/logs`. */
   readonly logDirectory?: string;
   readonly addresses: NodeFacts["addresses"];
   /** The default is all that the machine has. */
@@ -32,7 +32,7 @@ export interface KubeletOptions {
   readonly seccompDefault?: boolean;
   /** A pod may have this many processes and threads. The default is half of what the machine allows. */
   readonly podPidsLimit?: number | undefined;
-  /** It limits the delay before the restart of a container. The default is 5 minutes. */
+  /** `restartDelayMsMax` limits the delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
   /** The default is `defaultEviction`. */
   readonly eviction?: EvictionPolicy;
@@ -52,13 +52,13 @@ export interface KubeletOptions {
   readonly moreMetrics?: () => Promise<string>;
   /** Answers `/check`, for `agent check`. Without it, the path does not exist. */
   readonly check?: (query: URLSearchParams) => Promise<object>;
-  /** It has the images that were loaded on nodes of the cluster. */
+  /** `sharedImages` has the images that were loaded on nodes of the cluster. */
   readonly sharedImages?: SharedImages | undefined;
-  /** Drivers of devices and volumes register and mount below it. The default is `directory`. */
+  /** Drivers of devices and volumes register and mount below `driverDirectory`. The default is `directory`. */
   readonly driverDirectory?: string;
   /** Calls drivers. The default is gRPC over their sockets. */
   readonly callPlugin?: PluginCall;
-  /** It holds the manifests of static pods. */
+  /** `manifestDirectory` holds the manifests of static pods. */
   readonly manifestDirectory?: string | undefined;
   /** Without it, a shutdown of the machine does not wait for pods. */
   readonly shutdown?: Pick<NodeShutdownOptions, "source" | "periods"> | undefined;

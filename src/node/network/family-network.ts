@@ -32,11 +32,11 @@ export interface FamilyOptions extends Omit<NetworkRules, "table"> {
 
 export class FamilyNetwork {
   readonly family: IpFamily;
-  /** The node's address for its pods. */
+  /** `gateway` is the node's address for its pods. */
   readonly gateway: string;
   readonly #options: FamilyOptions;
   readonly #forwarding: ForwardingOptions;
-  /** Names of the nf_tables table. A replacement is created under the other name. */
+  /** `#tableNames` are the names of the nf_tables table. A replacement is created under the other name. */
   readonly #tableNames: readonly [string, string];
   #rules: NetworkRules;
   #socket: NftSocket | undefined;
@@ -59,7 +59,7 @@ export class FamilyNetwork {
     this.#rules = { ...options, table: this.#tableNames[0] };
   }
 
-  /** `loopback`: the index of `lo`. */
+  /** `loopback` is the index of `lo`. */
   start(route: RouteSocket, loopback: number, reservations: Iterable<Reservation>): void {
     if (this.family === "IPv6" && readSysctl("net/ipv6/conf/lo/disable_ipv6") !== "0") {
       const remedy = kernelHas("IPv6")
@@ -93,7 +93,7 @@ export class FamilyNetwork {
     this.#nft.commit(batch);
   }
 
-  /** `all`: the reservations of the node, with this one. */
+  /** `all` has the reservations of the node, with this one. */
   removeHostPorts(reservation: Reservation, all: Iterable<Reservation>): void {
     const batch = new NftBatch(this.family);
     removeHostPorts(batch, this.#rules, reservation);

@@ -8,7 +8,7 @@ import type { IpFamily, Logger } from "#lib/base/index.ts";
 import { nft, NftBatch, type NftChain, type NftSocket } from "#lib/netlink/index.ts";
 
 const NF_INET_FORWARD = 2;
-/** The table of iptables-nft, which Docker and ufw use, too. */
+/** `iptablesTable` is the table of iptables-nft, which Docker and ufw use, too. */
 const iptablesTable = "filter";
 const legacyNames = {
   IPv4: { command: "iptables-legacy", tables: "ip_tables_names" },
@@ -22,7 +22,7 @@ export interface ForwardingOptions {
   readonly log: Logger;
 }
 
-/** Idempotent. Logs a warning when a firewall drops pod traffic and cannot be changed. */
+/** The call is idempotent. Logs a warning when a firewall drops pod traffic and cannot be changed. */
 export function allowForwarding(socket: NftSocket, options: ForwardingOptions): void {
   const dropping = socket.chains().filter((chain) => chain.hook === NF_INET_FORWARD && chain.policy === "drop");
   for (const chain of dropping) {

@@ -2,12 +2,12 @@
 import { formatIpBytes, withoutMapping } from "#lib/base/index.ts";
 
 export interface Listener {
-  /** `0.0.0.0`: all IPv4 addresses. `::`: all addresses, usually of both families. */
+  /** `0.0.0.0` stands for all IPv4 addresses, and `::` for all addresses, usually of both families. */
   readonly address: string;
   readonly port: number;
 }
 
-/** TCP sockets that listen, and UDP sockets without a peer. */
+/** These states mark TCP sockets that listen, and UDP sockets without a peer. */
 const listening = { tcp: "0A", udp: "07" } as const;
 
 /** `table` is the text of `tcp`, `tcp6`, `udp` or `udp6`. */

@@ -28,10 +28,11 @@ export interface PodNetworkOptions {
   /** Holds address reservations. Its path also tells the devices of several agents on one host apart. */
   readonly directory: string;
   /**
-   * Pod CIDR of this node, e.g. `10.42.0.0/24`. Its first address is the pods' gateway and the node's address for them.
+   * `podCidr` is the pod CIDR of this node, e.g. `10.42.0.0/24`. Its first address is the pods' gateway and the node's
+   * address for them.
    */
   readonly podCidr: string;
-  /** Pod CIDR of the cluster, e.g. `10.42.0.0/16`. Traffic inside it is not masqueraded. */
+  /** `clusterCidr` is the pod CIDR of the cluster, e.g. `10.42.0.0/16`. Traffic inside it is not masqueraded. */
   readonly clusterCidr: string;
   /** The default is the MTU of the device with the default route, or 1500. */
   readonly mtu?: number;
@@ -40,7 +41,9 @@ export interface PodNetworkOptions {
 }
 
 export interface NodePodNetwork extends PodNetwork {
-  /** The node's address for its pods in each IP family, e.g. `10.42.0.1`. They are on `lo` after `start`. */
+  /**
+   * `gateways` has the node's address for its pods in each IP family, e.g. `10.42.0.1`. They are on `lo` after `start`.
+   */
   readonly gateways: readonly string[];
   /**
    * Sets the routes to the pods of other nodes and removes all former ones: direct ones to nodes on the same segment,
@@ -227,7 +230,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     this.#discard(route, (device) => !inUse.has(device));
   }
 
-  /** Link group of devices that wait for their deletion. */
+  /** Puts devices into the link group in which they wait for their deletion. */
   #discard(route: RouteSocket, select: (device: string) => boolean): void {
     for (const { name, index } of route.links()) {
       if (name.startsWith(this.#devicePrefix) && select(name)) this.#discardLink(route, index);
@@ -261,7 +264,7 @@ class RoutedPodNetwork implements NodePodNetwork {
     this.#pool.release(reservation);
   }
 
-  /** The gateway in the family of an address or range. Undefined if the node lacks that family. */
+  /** Returns the gateway in the family of an address or range, or undefined if the node lacks that family. */
   #gatewayFor(address: string): string | undefined {
     return this.gateways.find((gateway) => familyOf(gateway) === familyOf(address));
   }

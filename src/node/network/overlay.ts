@@ -22,17 +22,17 @@ import { digestOf, gatewayOf } from "./ranges.ts";
 import type { PeerNode } from "./types.ts";
 
 export interface OverlayOptions {
-  /** The name of the device, and of the nf_tables tables. */
+  /** `name` is the name of the device, and of the nf_tables tables. */
   readonly name: string;
-  /** The pod ranges of this node. */
+  /** `podCidrs` has the pod ranges of this node. */
   readonly podCidrs: readonly Cidr[];
-  /** The MTU of the device with the default route. */
+  /** `mtu` is the MTU of the device with the default route. */
   readonly mtu: number;
 }
 
-/** UDP. That of flannel and Cilium; many firewalls of clusters allow it already. */
+/** flannel and Cilium use this UDP port, too, so many firewalls of clusters allow it already. */
 export const overlayPort = 8_472;
-/** Outer IP header (20 or 40), UDP (8), VXLAN (8) and inner Ethernet (14). */
+/** The overhead consists of the outer IP header (20 or 40), UDP (8), VXLAN (8) and inner Ethernet (14). */
 const overheadBytes = { IPv4: 50, IPv6: 70 } as const;
 const networkId = 1;
 const udp = 17;

@@ -15,7 +15,7 @@ import type { AttachRequest } from "./types.ts";
 
 export interface Reservation {
   readonly sandboxId: string;
-  /** One for each range of the node. */
+  /** There is one address for each range of the node. */
   readonly addresses: readonly string[];
   readonly portMappings: AttachRequest["portMappings"];
 }
@@ -74,7 +74,7 @@ export class AddressPool {
     return this.#byAddress.values();
   }
 
-  /** Idempotent: a sandbox that has an address keeps it. */
+  /** A sandbox that has an address keeps it. */
   reserve(request: Pick<AttachRequest, "sandboxId" | "portMappings">): Reservation {
     const existing = this.#bySandbox.get(request.sandboxId);
     if (existing !== undefined) return existing;

@@ -1,12 +1,12 @@
 /** The addresses that follow from the pod CIDR of a node. Pure. */
 import { addressAt, type Cidr, ipBytes } from "#lib/base/index.ts";
 
-/** The pods' gateway: the first address after the network's own. Never assigned to a pod. */
+/** Returns the pods' gateway, which is the first address after the network's own. No pod gets it. */
 export const gatewayOf = (podCidr: Cidr): string => addressAt(podCidr, 1);
 
 /**
- * Four bytes that tell the addresses of one range apart, and also the ranges of one cluster: for names of devices and for
- * MAC addresses. An IPv4 address is its own digest.
+ * Returns four bytes that tell the addresses of one range apart, and also the ranges of one cluster: for names of
+ * devices and for MAC addresses. An IPv4 address is its own digest.
  */
 export function digestOf(address: string): Uint8Array {
   const digest = new Uint8Array(4);

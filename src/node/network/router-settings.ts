@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { IpFamily } from "#lib/base/index.ts";
 import { readSysctl, writeSysctl } from "#lib/netlink/index.ts";
 
-/** `mark`: a file that exists if forwarding was off. It lists the devices whose `accept_ra` was changed. */
+/** `mark` is a file that exists if forwarding was off. It lists the devices whose `accept_ra` was changed. */
 const forwarding = {
   IPv4: { setting: "net/ipv4/ip_forward", mark: "ip_forward.before" },
   IPv6: { setting: "net/ipv6/conf/all/forwarding", mark: "ipv6_forwarding.before" },

@@ -19,17 +19,17 @@ type PortMapping = Reservation["portMappings"][number];
 
 export interface NetworkRules {
   readonly table: string;
-  /** Prefix of the names of the pods' devices on the host. */
+  /** `devicePrefix` is the prefix of the names of the pods' devices on the host. */
   readonly devicePrefix: string;
   readonly podCidr: Cidr;
-  /** Pod CIDR of the cluster. Traffic inside it keeps its source address. */
+  /** `clusterCidr` is the pod CIDR of the cluster. Traffic inside it keeps its source address. */
   readonly clusterCidr: Cidr;
   readonly reserved?: Reserved | undefined;
 }
 
-/** What no host port of a pod can take. */
+/** `Reserved` is what no host port of a pod can take. */
 export interface Reserved {
-  /** The node's own TCP ports. */
+  /** `ports` has the node's own TCP ports. */
   readonly ports: readonly number[];
   /** The node has some addresses of Services, such as that of the DNS. */
   readonly serviceCidrs: readonly Cidr[];
@@ -38,7 +38,7 @@ export interface Reserved {
 const sets = { hostPorts: "host-ports", hairpin: "hairpin" } as const;
 const protocols = { TCP: 6, UDP: 17 } as const;
 
-/** A new table. */
+/** Builds a new table. */
 export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservation>): NftBatch {
   const { table, devicePrefix, podCidr, clusterCidr } = rules;
   const { family } = podCidr;
@@ -75,7 +75,7 @@ export function tableBatch(rules: NetworkRules, reservations: Iterable<Reservati
   return batch;
 }
 
-/** One rule for host ports of a certain address, and one for those of all addresses. */
+/** Returns one rule for host ports of a certain address, and one for those of all addresses. */
 function hostPortRules({ podCidr: { family }, reserved }: NetworkRules): readonly Expression[][] {
   const excluded = (reserved?.serviceCidrs ?? []).filter((range) => range.family === family);
   // The kernel sends no packet from ::1 to another device, so a connection would hang instead of being refused.
@@ -113,7 +113,7 @@ export function removeHostPorts(batch: NftBatch, { table, reserved }: NetworkRul
   batch.deleteElements(table, sets.hairpin, [hairpinElement(reservation, batch.family)]);
 }
 
-/** The first mapping of `wanted` whose host port is reserved by another sandbox. */
+/** Returns the first mapping of `wanted` whose host port is reserved by another sandbox. */
 export function hostPortConflict(
   wanted: readonly PortMapping[],
   reservations: Iterable<Reservation>,
@@ -143,7 +143,10 @@ export function isTaken(
   });
 }
 
-/** The address of this family that a `hostIP` stands for. An empty one stands for all addresses of both families. */
+/**
+ * Returns the address of this family that a `hostIP` stands for. An empty one stands for all addresses of both
+ * families.
+ */
 function hostAddress(hostIp: string, family: IpFamily): string | undefined {
   if (hostIp === "") return anyAddress[family];
   return familyOf(hostIp) === family ? canonicalIp(hostIp) : undefined;

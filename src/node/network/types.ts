@@ -1,14 +1,17 @@
 /** The interface between container runtimes and the pod network: CNI's ADD, DEL and CHECK in TypeScript. */
 export interface PodNetwork {
-  /** Prepares the node (forwarding, addresses); rejects with a message that says what to do. Idempotent. */
+  /** Prepares the node (forwarding, addresses); rejects with a message that says what to do. The call is idempotent. */
   start(): Promise<void>;
-  /** Connects a network namespace and allocates its address of each IP family. Idempotent for the same sandbox. */
+  /**
+   * Connects a network namespace and allocates its address of each IP family. The call is idempotent for the same
+   * sandbox.
+   */
   attach(request: AttachRequest): Promise<{ readonly ips: readonly string[] }>;
   /** Releases address and devices. Succeeds when nothing is there. */
   detach(sandboxId: string): Promise<void>;
   /** Releases the addresses of sandboxes that are not in the set, as after a crash. */
   retain(sandboxIds: ReadonlySet<string>): Promise<void>;
-  /** Name of the node's end of the sandbox's network device. Undefined if it has none. */
+  /** Returns the name of the node's end of the sandbox's network device, or undefined if it has none. */
   deviceOf(sandboxId: string): string | undefined;
   /** Repairs the rules. Resolves with the sandboxes whose devices are missing; `attach` creates them again. */
   check(): Promise<readonly string[]>;
@@ -18,7 +21,7 @@ export interface PodNetwork {
 
 export interface AttachRequest {
   readonly sandboxId: string;
-  /** e.g. `/run/kubun/netns/<id>`; `/proc/<pid>/ns/net` works too. */
+  /** `netnsPath` looks like `/run/kubun/netns/<id>`. `/proc/<pid>/ns/net` works too. */
   readonly netnsPath: string;
   readonly portMappings: readonly {
     readonly protocol: "TCP" | "UDP";
@@ -28,13 +31,13 @@ export interface AttachRequest {
   }[];
 }
 
-/** One range of pod addresses of another node, and the way to it. */
+/** A `PeerNode` is one range of pod addresses of another node, and the way to it. */
 export interface PeerNode {
   readonly podCidr: string;
-  /** The first of the node's ranges. The default is `podCidr`. */
+  /** `firstPodCidr` is the first of the node's ranges. The default is `podCidr`. */
   readonly firstPodCidr?: string;
-  /** The address of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
+  /** `address` is the address of the other machine. If it is of another family than `podCidr`, the way is a tunnel. */
   readonly address: string;
-  /** The address by which the other machine knows this one. The default is the kernel's choice. */
+  /** `source` is the address by which the other machine knows this one. The default is the kernel's choice. */
   readonly source?: string;
 }

@@ -11,9 +11,9 @@ import { inNetworkNamespace } from "#lib/linux/io.ts";
 import { digestOf } from "./ranges.ts";
 
 export interface Wiring {
-  /** Name of the host end, at most 15 bytes. */
+  /** `device` is the name of the host end, at most 15 bytes. */
   readonly device: string;
-  /** One for each IP family. */
+  /** There is one address for each IP family. */
   readonly addresses: readonly { readonly address: string; readonly gateway: string }[];
   readonly mtu: number;
 }
@@ -21,7 +21,7 @@ export interface Wiring {
 const podDevice = "eth0";
 const runningQuestionsMax = 200;
 
-/** Idempotent. Replaces an incomplete pair. */
+/** Replaces an incomplete pair. The call is idempotent. */
 export function wirePod(host: RouteSocket, netnsPath: string, wiring: Wiring): void {
   const netnsFd = openSync(netnsPath, "r");
   try {
@@ -134,7 +134,9 @@ function linkIndex(socket: RouteSocket, name: string): number {
   return link.index;
 }
 
-/** A locally administered MAC address made of the pod's IP, so that both ends are known before the pair exists. */
+/**
+ * Returns a locally administered MAC address made of the pod's IP, so that both ends are known before the pair exists.
+ */
 function macAddress(first: number, { addresses }: Wiring): Uint8Array {
   return Uint8Array.of(first, 0x58, ...digestOf(addresses[0]!.address));
 }

@@ -11,7 +11,7 @@ export const directions: readonly Direction[] = ["ingress", "egress"];
 /** Equal definitions have equal keys. */
 export type SetDefinition = PodAddresses | NamedPorts | FixedRanges<"blocks"> | FixedRanges<"ports">;
 
-/** The addresses of the pods that a peer selects. */
+/** `PodAddresses` has the addresses of the pods that a peer selects. */
 export interface PodAddresses {
   readonly type: "pods";
   readonly key: string;
@@ -37,9 +37,9 @@ export interface FixedRanges<Type extends string> {
   readonly ranges: Ranges;
 }
 
-/** Connections that a rule allows. An absent part allows all. */
+/** An allowance has the connections that a rule allows. An absent part allows all. */
 export interface Allowance {
-  /** The other end of the connection. */
+  /** `peers` is the other end of the connection. */
   readonly peers?: PodAddresses | FixedRanges<"blocks">;
   /** The ports are those at the end that accepts the connection. */
   readonly ports?: NamedPorts | FixedRanges<"ports">;
@@ -86,7 +86,7 @@ interface Rule {
 }
 
 interface RuleContext {
-  /** The namespace of the policy. */
+  /** `namespace` is the namespace of the policy. */
   readonly namespace: string;
   readonly direction: Direction;
   readonly family: IpFamily;

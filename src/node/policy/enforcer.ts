@@ -15,7 +15,7 @@ export interface EnforcerOptions {
   /** Has its first list. */
   readonly policies: Informer<NetworkPolicy>;
   readonly nodes: Informer<Node>;
-  /** One for each IP family of the cluster. */
+  /** There is one table for each IP family of the cluster. */
   readonly tables: readonly PolicyTable[];
   /** Something has changed that `hasPod` depends on. */
   readonly onChange: () => void;

@@ -23,7 +23,7 @@ export interface NetworkPoliciesOptions {
   readonly client: Client;
   readonly nodeName: string;
   readonly nodes: Informer<Node>;
-  /** One for each IP family of the cluster. */
+  /** There is one table for each IP family of the cluster. */
   readonly tables: readonly PolicyTable[];
   readonly events: Pick<EventRecorder, "event">;
 }

@@ -1,15 +1,16 @@
 /**
- * The shape of the policies in nf_tables. Pure: builds batches. Each IP family has a table of its own.
+ * Builds the batches that give the policies their shape in nf_tables. Each IP family has a table of its own.
  *
  *   forward ── client ──@egress──▶ chain of the pod ── a rule matches ──▶ return
- *      │                                            └─ none ──▶ refuse ── from a node, or from a pod to itself ──▶ return
+ *      │                                            └─ none ──▶ refuse ── from a node, or from a pod to itself ──▶
+ * return
  *      │                                                              └─▶ drop
  *      └────── server ──@ingress──▶ chain of the pod ── …
  *   input ──── client ──@egress──▶ …   (from a pod to this node; name servers are exempt)
  *
- * Client and server are those of the tracked connection, behind all translations. So the answers of an allowed connection
- * pass, and a connection that is allowed no longer stops in both directions. Packets without a tracked connection are
- * judged by their own addresses, and fit no rule.
+ * Client and server are those of the tracked connection, behind all translations. So the answers of an allowed
+ * connection pass, and a connection that is allowed no longer stops in both directions. Packets without a tracked
+ * connection are judged by their own addresses, and fit no rule.
  */
 import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { type Element, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
@@ -27,7 +28,7 @@ import type { Ranges } from "./ranges.ts";
 
 const names = { self: "self", nameServers: "name-servers", refuse: "refuse", untracked: "untracked" } as const;
 const dnsPort = 53;
-/** The first register of every lookup. */
+/** `first` is the first register of every lookup. */
 const first = 8;
 
 type End = "client" | "server";
@@ -36,7 +37,7 @@ export class PolicyRules {
   readonly table: string;
   readonly #family: IpFamily;
   readonly #keys: Readonly<Record<SetDefinition["type"], readonly KeyType[]>>;
-  /** The register behind an address in the first ones. */
+  /** `#next` is the register behind an address in the first ones. */
   readonly #next: number;
 
   constructor(table: string, family: IpFamily) {
@@ -205,11 +206,11 @@ export class PolicyRules {
   }
 }
 
-/** The chain of the pod whose address is in the first registers. */
+/** Returns the chain of the pod whose address is in the first registers. */
 const toChain = (direction: Direction): Expression =>
   nft.lookup({ set: direction, key: first, into: nft.registers.verdict });
 
-/** Protocol and port of the server. */
+/** Loads the protocol and port of the server. */
 const loadPort = (into: number): Expression[] => [
   nft.loadConnection("protocol", into),
   nft.loadTuple("sourcePort", "reply", into + 1),
@@ -223,6 +224,6 @@ function memberKey({ address, port }: SetElement): Uint8Array {
   return concatBytes([key, portKey((BigInt(protocolNumbers[port.protocol]) << 16n) | BigInt(port.number))]);
 }
 
-/** Protocol and port, each filled up to four bytes. */
+/** The key has protocol and port, each filled up to four bytes. */
 const portKey = (value: bigint): Uint8Array =>
   Uint8Array.of(Number(value >> 16n), 0, 0, 0, Number((value >> 8n) & 255n), Number(value & 255n), 0, 0);

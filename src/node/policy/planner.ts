@@ -22,7 +22,7 @@ import { ChangeMap } from "./change-map.ts";
 import type { PodFacts } from "./pod-facts.ts";
 import type { Protocol } from "./protocol.ts";
 
-/** An address, or an address with a port. */
+/** `SetElement` is an address, or an address with a port. */
 export interface SetElement {
   readonly address: string;
   readonly port?: { readonly protocol: Protocol; readonly number: number };
@@ -34,7 +34,7 @@ export interface NamedSet {
 }
 
 export interface PlannedSet extends NamedSet {
-  /** None if `definition` has fixed ranges. */
+  /** `members` is empty if `definition` has fixed ranges. */
   readonly members: readonly SetElement[];
 }
 
@@ -45,7 +45,7 @@ export interface PlannedChain {
   readonly rules: readonly { readonly peers?: NamedSet; readonly ports?: NamedSet }[];
 }
 
-/** The chain of each direction that policies restrict. */
+/** `Isolation` has the chain of each direction that policies restrict. */
 export type Isolation = Readonly<Partial<Record<Direction, PlannedChain>>>;
 
 /**
@@ -73,7 +73,7 @@ export interface RuleChange {
 export const nodesSet = "nodes";
 
 interface KnownPolicy extends CompiledPolicy {
-  /** Another one after each change. */
+  /** `id` is different after each change. */
   readonly id: number;
   readonly spec: NetworkPolicy["spec"];
 }
@@ -82,14 +82,14 @@ interface SetState extends NamedSet {
   /** `counts` maps an element to the number of pods that have it. For a short time, two pods may have one address. */
   readonly counts: Map<string, number>;
   readonly members: ChangeMap<SetElement>;
-  /** Rules that use it. */
+  /** `uses` counts the rules that use the set. */
   uses: number;
   isNew: boolean;
 }
 
 interface ChainState extends PlannedChain {
   readonly sets: readonly SetState[];
-  /** Addresses that lead to it. */
+  /** `uses` counts the addresses that lead to the chain. */
   uses: number;
   isNew: boolean;
 }
@@ -105,7 +105,7 @@ export class PolicyPlanner {
   /** The outer key is the namespace, and the inner key is that of the pod. */
   readonly #pods = new Map<string, Map<string, PodFacts>>();
   readonly #localPods = new Set<PodFacts>();
-  /** Local pods whose chains must be chosen again. */
+  /** `#unsettled` has the local pods whose chains must be chosen again. */
   readonly #unsettled = new Set<PodFacts>();
   /** `#owners` maps an address to the local pod that got it last. */
   readonly #owners = new Map<string, PodFacts>();
@@ -148,7 +148,7 @@ export class PolicyPlanner {
     for (const pod of pods) this.#count(pod, 1);
   }
 
-  /** `addresses`: those from which the nodes themselves reach pods. */
+  /** `addresses` are those from which the nodes themselves reach pods. */
   setNodes(addresses: ReadonlySet<string>): void {
     for (const [address] of [...this.#nodes.entries()])
       if (!addresses.has(address)) this.#nodes.set(address, undefined);
@@ -204,7 +204,7 @@ export class PolicyPlanner {
     };
   }
 
-  /** Everything, for a new table. */
+  /** Returns everything, for a new table. */
   takeAll(): RuleChange {
     this.takeChange();
     return {

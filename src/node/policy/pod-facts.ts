@@ -42,7 +42,7 @@ const namedPortsOf = ({ ports = [] }: Container): PodFacts["ports"] =>
     name ? [{ name, protocol: (protocol ?? "TCP") as Protocol, port: containerPort }] : [],
   );
 
-/** The pod without the fields that `podFactsOf` ignores. A cluster may have very many pods. */
+/** Returns the pod without the fields that `podFactsOf` ignores. A cluster may have very many pods. */
 export function slimPod({ metadata, spec, status }: Pod): Pod {
   const { namespace, name, uid, resourceVersion, labels } = metadata;
   const slim = ({ name: container, ports, restartPolicy }: Container): Container => ({

@@ -32,7 +32,7 @@ export function without(range: Range, holes: readonly Range[]): Ranges {
   return first > range.last ? left : [...left, { first, last: range.last }];
 }
 
-/** All addresses of the block. */
+/** Returns all addresses of the block. */
 export function blockRange(block: Cidr): Range {
   const first = networkOf(block).value;
   return { first, last: first + cidrSize(block) - 1n };

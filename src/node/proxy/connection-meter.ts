@@ -3,11 +3,14 @@ import type { Cancel, World } from "#lib/base/index.ts";
 import type { Frontend } from "./plan.ts";
 import type { TrafficReporter } from "./traffic-reporter.ts";
 
-/** The counters of one IP family. */
+/** `PacketCounters` has the counters of one IP family. */
 export interface PacketCounters {
   /** The key of `services` is `namespace/name`. All counters begin at zero. */
   replace(services: ReadonlyMap<string, readonly Frontend[]>): void;
-  /** Packets of clients, also those that a rule drops. Services whose counters another program has removed are missing. */
+  /**
+   * Counts the packets of clients, also those that a rule drops. Services whose counters another program has removed
+   * are missing.
+   */
   read(): ReadonlyMap<string, Counted>;
 }
 

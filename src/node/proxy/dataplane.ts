@@ -7,7 +7,7 @@ export interface Dataplane {
   readonly name: "nftables" | "iptables" | "userspace";
   /** All addresses of a dataplane have this family. A cluster with two IP families has two dataplanes. */
   readonly family: IpFamily;
-  /** One sentence for the start-up log: what this dataplane supports, and what it does not. */
+  /** `description` is one sentence for the start-up log: what this dataplane supports, and what it does not. */
   readonly description: string;
   /**
    * Puts exactly `frontends` in force and removes all other rules of kubun. With the kernel's dataplanes there is no

@@ -1,7 +1,4 @@
-/**
- * What load balancers learn at the health check port of a Service with policy `Local`: whether this node has endpoints.
- * Pure.
- */
+/** At the health check port of a Service with policy `Local`, load balancers learn whether this node has endpoints. */
 import { familiesOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
@@ -10,7 +7,7 @@ export interface HealthCheck {
   readonly port: number;
   readonly namespace: string;
   readonly name: string;
-  /** Ready endpoints on this node. */
+  /** `localEndpoints` counts the ready endpoints on this node. */
   readonly localEndpoints: number;
 }
 
@@ -44,7 +41,7 @@ export function healthCheckOf(
   return { port, namespace, name, localEndpoints: new Set(here.map(({ addresses }) => addresses[0])).size };
 }
 
-/** The answer in the form of kube-proxy, which load balancers and their controllers know. */
+/** Returns the answer in the form of kube-proxy, which load balancers and their controllers know. */
 export function answerTo(
   { namespace, name, localEndpoints }: HealthCheck,
   isProxyHealthy: boolean,

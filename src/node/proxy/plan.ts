@@ -19,18 +19,19 @@ export type Protocol = "TCP" | "UDP" | "SCTP";
 
 export interface Frontend {
   /**
-   * `10.43.0.1/TCP/443`; `/TCP/30080` for a node port. Unique in its IP family, save for conflicting externalIPs.
+   * `key` looks like `10.43.0.1/TCP/443`, or `/TCP/30080` for a node port. It is unique in its IP family, save for
+   * conflicting externalIPs.
    */
   readonly key: string;
   /** `address` is empty for node ports: any address of this machine. */
   readonly address: string;
   readonly protocol: Protocol;
   readonly port: number;
-  /** `namespace/name` and port name, for messages. */
+  /** `servicePort` has `namespace/name` and the port name, for messages. */
   readonly servicePort: string;
-  /** Target of all traffic, or, where `internalTarget` is set, of traffic from outside the cluster. */
+  /** `target` is the target of all traffic, or, where `internalTarget` is set, of traffic from outside the cluster. */
   readonly target: Target;
-  /** Target of traffic from pods and from this node. The default is `target`. */
+  /** `internalTarget` is the target of traffic from pods and from this node. The default is `target`. */
   readonly internalTarget?: Target;
   /** A client keeps its endpoint for this long after its last new connection. 0 means no affinity. */
   readonly affinitySeconds: number;
@@ -59,15 +60,15 @@ export interface PlanOptions {
   /** Addresses and endpoints of the other family are left out. */
   readonly family: IpFamily;
   readonly nodeName: string;
-  /** `topology.kubernetes.io/zone` of this node. */
+  /** `zone` is the `topology.kubernetes.io/zone` of this node. */
   readonly zone?: string | undefined;
-  /** Cluster IPs that a program on this node answers itself (DNS). They get no rules. */
+  /** `servedAddresses` has the cluster IPs that a program on this node answers itself (DNS). They get no rules. */
   readonly servedAddresses: ReadonlySet<string>;
   /** Returns whether an external address and TCP port belong to the cluster itself. No Service may take them over. */
   readonly isReserved?: (address: string, port: number) => boolean;
   /**
-   * All addresses of this node. A provider may translate the external one to the internal one before a packet arrives.
-   * The default is none.
+   * `ownAddresses` has all addresses of this node. A provider may translate the external one to the internal one before
+   * a packet arrives. The default is none.
    */
   readonly ownAddresses?: readonly string[];
   /** An autoscaler starts a pod for the first client. Without endpoints, packets are dropped, so clients repeat them. */
@@ -78,8 +79,8 @@ export const serviceNameLabel = "kubernetes.io/service-name";
 const proxyNameLabel = "service.kubernetes.io/service-proxy-name";
 const defaultAffinitySeconds = 10_800;
 /**
- * Endpoints of one Service that get connections. Its ports share them. Without this limit, the rules of one Service
- * could take so long that all others wait.
+ * At most this many endpoints of one Service get connections. Its ports share them. Without this limit, the rules of
+ * one Service could take so long that all others wait.
  */
 export const endpointsMax = 10_000;
 
@@ -137,7 +138,7 @@ export function planService(service: Service, slices: readonly EndpointSlice[], 
   });
 }
 
-/** `wanted`: number or name. */
+/** `wanted` is a number or a name. */
 export function portOf(service: Service | undefined, wanted: number | string): ServicePort | undefined {
   return service?.spec?.ports?.find(({ port, name }) => (typeof wanted === "number" ? port : name) === wanted);
 }
@@ -183,7 +184,7 @@ export function isSameTarget(a: Target, b: Target): boolean {
   );
 }
 
-/** All endpoints that any client of this frontend may reach. */
+/** Returns all endpoints that any client of this frontend may reach. */
 export function endpointsOfFrontend(frontend: Frontend): Backend[] {
   return [frontend.target, frontend.internalTarget].flatMap((target) =>
     target?.type === "endpoints" ? target.endpoints : [],
@@ -195,7 +196,10 @@ function clusterIpsOf(service: Service): string[] {
   return clusterIPs.length > 0 ? clusterIPs : [clusterIP];
 }
 
-/** In their canonical form, so that no other spelling passes for another address. The rules of node ports have `anyAddress`. */
+/**
+ * Returns the addresses in their canonical form, so that no other spelling passes for another address. The rules of
+ * node ports have `anyAddress`.
+ */
 const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
   canonicalIpsOf(addresses, family).filter((address) => address !== anyAddress[family]);
 
@@ -203,8 +207,8 @@ const ofFamily = (addresses: readonly string[], family: IpFamily): string[] =>
 const ingressPorts: ReadonlySet<number> = new Set([80, 443]);
 
 /**
- * The addresses of load balancers at which this node itself serves the port. An address that lists its ports belongs to a
- * node, which shares it among Services and with its own programs. Only this node has rules for it.
+ * Returns the addresses of load balancers at which this node itself serves the port. An address that lists its ports
+ * belongs to a node, which shares it among Services and with its own programs. Only this node has rules for it.
  */
 function balancedAddresses(
   { spec, status }: Service,
@@ -244,7 +248,7 @@ interface Candidate extends Backend {
   readonly terminating: boolean;
 }
 
-/** Endpoints that listen on the same port. */
+/** The endpoints of a source listen on the same port. */
 interface Source {
   readonly endpoints: readonly Endpoint[];
   readonly port: number;
@@ -273,7 +277,7 @@ function sourcesByPort(slices: readonly EndpointSlice[], family: IpFamily): Read
 
 const byName = (a: EndpointSlice, b: EndpointSlice): number => (a.metadata.name! < b.metadata.name! ? -1 : 1);
 
-/** Sorted by address and port, because the order of endpoints is arbitrary. */
+/** The result is sorted by address and port, because the order of endpoints is arbitrary. */
 function endpointsOf(
   sources: readonly Source[],
   { nodeName, countMax }: { readonly nodeName: string; readonly countMax: number },
@@ -325,8 +329,8 @@ function chooseTarget(candidates: readonly Candidate[], policy: string, place: P
 type Place = Pick<PlanOptions, "nodeName" | "zone" | "holdsConnections">;
 
 /**
- * The ready endpoints that are meant for this node or its zone. Undefined if there are none, or if an endpoint has no hint:
- * the hints are then incomplete, and the others could be overloaded.
+ * Returns the ready endpoints that are meant for this node or its zone. Undefined if there are none, or if an endpoint
+ * has no hint: the hints are then incomplete, and the others could be overloaded.
  */
 function closest(candidates: readonly Candidate[], { nodeName, zone }: Place): Backend[] | undefined {
   const ready = candidates.filter((each) => each.ready);

@@ -1,6 +1,6 @@
 /**
- * The Service proxy of one node: watches Services and EndpointSlices, plans rules, and applies them to the dataplane
- * of each IP family.
+ * The Service proxy of one node watches Services and EndpointSlices, plans rules, and applies them to the dataplane of
+ * each IP family.
  *
  * Roll-outs rely on this: a change of a slice reaches the rules in the turn of the event loop in which it arrived
  * (later only when changes come faster than they can be applied). One transaction carries the whole change, so the new
@@ -24,14 +24,14 @@ export interface ProxyOptions {
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
   readonly nodeName: string;
-  /** One for each IP family of the cluster. */
+  /** There is one dataplane for each IP family of the cluster. */
   readonly dataplanes: readonly Dataplane[];
-  /** Cluster IPs that this node answers itself, e.g. the DNS server's. They get no rules. */
+  /** `servedAddresses` has the cluster IPs that this node answers itself, e.g. the DNS server's. They get no rules. */
   readonly servedAddresses?: readonly string[];
   /**
-   * TCP ports by which nodes reach each other: API server, kubelet, members of the store. A Service with a node's
-   * address as an external IP gets no rules for them, because those would cut the nodes off from each other. The
-   * default is none.
+   * `reserved` has the TCP ports by which nodes reach each other: API server, kubelet, members of the store. A Service
+   * with a node's address as an external IP gets no rules for them, because those would cut the nodes off from each
+   * other. The default is none.
    */
   readonly reserved?: { readonly nodes: Informer<Node>; readonly ports: readonly number[] };
   /** If `healthChecks` is absent, load balancers do not learn which nodes have endpoints. */
@@ -47,7 +47,7 @@ export interface ProxyOptions {
 }
 
 export interface Proxy {
-  /** Rules of an earlier run stay in force until the first list is complete. Idempotent. */
+  /** Rules of an earlier run stay in force until the first list is complete. The call is idempotent. */
   start(): void;
   /** Resolves when the first complete set of rules is in force. */
   readonly synced: Promise<void>;
@@ -61,7 +61,7 @@ export interface Proxy {
 }
 
 export interface ProxyStats {
-  /** Committed changes since the start. */
+  /** `applied` counts the committed changes since the start. */
   applied: number;
   failed: number;
   lastApplyMs: number;
@@ -84,10 +84,10 @@ class ServiceProxy implements Proxy {
   readonly #options: ProxyOptions;
   readonly #log: Logger;
   readonly #servedAddresses: ReadonlySet<string>;
-  /** The addresses of all nodes. */
+  /** `#nodeAddresses` has the addresses of all nodes. */
   #nodeAddresses: ReadonlySet<string> = new Set();
   readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
-  /** `namespace/name` of Services whose rules must be planned again. */
+  /** `#dirty` has the `namespace/name` of Services whose rules must be planned again. */
   readonly #dirty = new Set<string>();
   readonly #synced = Promise.withResolvers<void>();
   readonly #attempts: StaleAttempts;
@@ -240,7 +240,8 @@ const addressesOf = ({ status }: Node): string[] =>
   (status?.addresses ?? []).flatMap((each) => canonicalIp(each.address) ?? []);
 
 /**
- * `namespace/name` of the Service that the slice belongs to; empty for a slice without one. Also the index function.
+ * Returns `namespace/name` of the Service that the slice belongs to, or an empty list. It also serves as the index
+ * function.
  */
 export function serviceOf(slice: EndpointSlice): readonly string[] {
   const name = slice.metadata.labels?.[serviceNameLabel];

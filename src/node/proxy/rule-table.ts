@@ -14,7 +14,7 @@ export class RuleTable {
    * sorts first wins, so that all nodes agree.
    */
   readonly #claims = new Map<string, Map<string, Frontend>>();
-  /** The frontend in force, for each key that was changed since the last {@link takeChanges}. */
+  /** `#touched` has the frontend in force, for each key that was changed since the last {@link takeChanges}. */
   readonly #touched = new Map<string, Frontend | undefined>();
 
   /** Replaces all frontends of one Service. An empty list removes them. */
@@ -36,7 +36,7 @@ export class RuleTable {
     return [...this.#claims.keys()].flatMap((key) => this.#inForce(key) ?? []);
   }
 
-  /** The real differences since the last call. */
+  /** Returns the real differences since the last call. */
   takeChanges(): FrontendChange[] {
     const changes: FrontendChange[] = [];
     for (const [key, before] of this.#touched) {

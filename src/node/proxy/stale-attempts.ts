@@ -8,12 +8,15 @@ import type { Dataplane } from "./dataplane.ts";
 import type { FrontendChange } from "./rule-table.ts";
 import { endpointKeys } from "./rules/udp-flows.ts";
 
-/** An endpoint that lives has answered by then. Also the shortest time between two searches of the kernel's table. */
+/**
+ * An endpoint that lives has answered by then. The delay is also the shortest time between two searches of the kernel's
+ * table.
+ */
 const delayMs = 500;
 
 export class StaleAttempts {
   readonly #world: Pick<World, "clock" | "log">;
-  /** `address:port` of removed endpoints. */
+  /** `#removed` has the `address:port` of removed endpoints. */
   #removed = new Map<Dataplane, Set<string>>();
   #cancel: Cancel | undefined;
 

@@ -22,7 +22,7 @@ export interface TrafficReporterOptions {
   readonly name: string;
 }
 
-/** A Service with traffic. */
+/** `Activity` is a Service with traffic. */
 interface Activity {
   /** The counts run since the last report. They are undefined if nothing has happened. */
   counts: TrafficCounts | undefined;

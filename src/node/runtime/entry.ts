@@ -1,12 +1,12 @@
 /** Entry points of hidden commands. Imports are lazy, so that the shim stays small. */
 
-/** `agent shim <directory> <run directory>` */
+/** Runs `agent shim <directory> <run directory>` */
 export async function runShim(argv: readonly string[]): Promise<void> {
   const { runShim: run } = await import("./embedded/shim/shim.ts");
   await run(argv);
 }
 
-/** `agent init unpack …`: extracts one image layer. `agent init cni …`: the CNI plugin for CRI runtimes. */
+/** `agent init unpack …` extracts one image layer. `agent init cni …` is the CNI plugin for CRI runtimes. */
 export async function runInit(argv: readonly string[]): Promise<void> {
   const [what, ...rest] = argv;
   switch (what) {

@@ -1,7 +1,7 @@
 /** Runtimes with one way to run containers share this code, which is pure. */
 import { RuntimeError, type SandboxConfig } from "./types.ts";
 
-/** These isolate by namespaces and control groups, as every runtime of kubun does. */
+/** These handlers isolate by namespaces and control groups, as every runtime of kubun does. */
 const ordinaryHandlers: readonly string[] = ["runc", "crun"];
 
 /** A pod that asks for gVisor or a virtual machine must not get less isolation than that. */

@@ -31,7 +31,10 @@ export interface Runtime {
    * than its sandbox. Does nothing without `podCgroups`. Rejects with `UpdateFailed` when the kernel refuses.
    */
   updateSandboxResources(sandboxId: string, resources: CgroupResources): Promise<void>;
-  /** Time in milliseconds for `extendFence`. This clock cannot be set, and it goes on while the machine sleeps. */
+  /**
+   * Returns the time in milliseconds for `extendFence`. This clock cannot be set, and it goes on while the machine
+   * sleeps.
+   */
   fenceClockMs(): number;
   /**
    * The containers of a fenced sandbox run until `untilMs` and are then killed, also when the agent has ended. After
@@ -48,7 +51,10 @@ export interface Runtime {
   startContainer(containerId: string): Promise<void>;
   /** Changes the limits of a running container (KEP-1287). Rejects with `NotRunning` or `UpdateFailed`. */
   updateContainerResources(containerId: string, resources: CgroupResources): Promise<void>;
-  /** The stop signal (of the configuration, else of the image, else SIGTERM), then SIGKILL after `graceSeconds`. Resolves when it has exited. */
+  /**
+   * Sends the stop signal (of the configuration, else of the image, else SIGTERM), then SIGKILL after `graceSeconds`.
+   * Resolves when the container has exited.
+   */
   stopContainer(containerId: string, graceSeconds: number): Promise<void>;
   removeContainer(containerId: string): Promise<void>;
   listContainers(): Promise<readonly ContainerStatus[]>;
@@ -57,17 +63,17 @@ export interface Runtime {
   exec(containerId: string, options: ExecOptions): Promise<ProcessSession>;
   /** Attaches to the main process (its stdin if the container was created with one). */
   attach(containerId: string, options: { readonly stdin: boolean; readonly tty: boolean }): Promise<ProcessSession>;
-  /** A byte stream to a TCP port inside the sandbox's network namespace (127.0.0.1 there, else ::1). */
+  /** Returns a byte stream to a TCP port inside the sandbox's network namespace (127.0.0.1 there, else ::1). */
   dial(sandboxId: string, port: number): Promise<ByteStream>;
   /**
-   * Log records of one container, oldest first. Ends at the end of the log, or with `follow` when the container has
-   * exited.
+   * Returns the log records of one container, oldest first. Ends at the end of the log, or with `follow` when the
+   * container has exited.
    */
   readLog(containerId: string, options: LogOptions): AsyncIterable<LogRecord>;
 
   /** Resolves with what running containers and their sandboxes use. Reads files of the kernel each time. */
   usage(): Promise<readonly SandboxUsage[]>;
-  /** Resolves with what is left on the machine. `directory` is on the file system `nodefs`. Cheap. */
+  /** Resolves with what is left on the machine. `directory` is on the file system `nodefs`. The call is cheap. */
   nodeStats(directory: string): Promise<NodeStats>;
   /** Costs time for each file. `pauseMs`: idle time after every few milliseconds of work. */
   containerDiskUsage(containerId: string, options: { readonly pauseMs: number }): Promise<ContainerDiskSpace>;
@@ -80,7 +86,10 @@ export interface Runtime {
   onChange(listener: (sandboxId: string) => void): () => void;
 }
 
-/** What a machine can run out of, by upstream's names. `imagefs` holds images and the changed files of containers. */
+/**
+ * `EvictionSignal` has what a machine can run out of, by upstream's names. `imagefs` holds images and the changed files
+ * of containers.
+ */
 export type EvictionSignal =
   | "memory.available"
   | "nodefs.available"
@@ -107,13 +116,15 @@ export interface DiskSpace {
 }
 
 export interface ContainerDiskSpace {
-  /** Files that the container has created or changed, on `imagefs`. */
+  /** `layer` has files that the container has created or changed, on `imagefs`. */
   readonly layer: DiskSpace;
   readonly logs: DiskSpace;
 }
 
 export interface ImageService {
-  /** `docker.io/library/busybox:1.36` style references, or digests; resolves with the image id (sha256:…). */
+  /**
+   * `reference` looks like `docker.io/library/busybox:1.36`, or has a digest. Resolves with the image id (sha256:…).
+   */
   pull(reference: string, options: { readonly auth?: RegistryAuth; readonly signal?: AbortSignal }): Promise<string>;
   status(reference: string): Promise<ImageStatus | undefined>;
   list(): Promise<readonly ImageStatus[]>;
@@ -135,7 +146,10 @@ export interface ImageStatus {
   readonly pinned: boolean;
   /** The user comes from the image configuration, e.g. `1000:1000`, `nobody` or empty. */
   readonly user: string;
-  /** The ports that the image exposes, in ascending order. Absent if it has none, or the runtime does not tell. */
+  /**
+   * `tcpPorts` has the ports that the image exposes, in ascending order. Absent if it has none, or the runtime does not
+   * tell.
+   */
   readonly tcpPorts?: readonly number[];
 }
 
@@ -164,8 +178,8 @@ export interface SandboxConfig {
   /** Counts sandboxes of the same pod. */
   readonly attempt: number;
   /**
-   * Handler of the pod's RuntimeClass. If it is absent, the default handler applies. Runtimes reject one that they
-   * lack.
+   * `runtimeHandler` is the handler of the pod's RuntimeClass. If it is absent, the default handler applies. Runtimes
+   * reject one that they lack.
    */
   readonly runtimeHandler?: string | undefined;
   readonly hostname: string;
@@ -189,18 +203,18 @@ export interface SandboxConfig {
   readonly shareProcessNamespace: boolean;
   /** CRI allows privileged containers only in sandboxes that say so. */
   readonly hasPrivilegedContainer?: boolean;
-  /** Path below the cgroup root, e.g. `kubepods/burstable/pod<uid>`. */
+  /** `cgroupParent` is the path below the cgroup root, e.g. `kubepods/burstable/pod<uid>`. */
   readonly cgroupParent: string;
-  /** Limits of all containers together, set on `cgroupParent`. */
+  /** `resources` has the limits of all containers together, set on `cgroupParent`. */
   readonly resources?: CgroupResources;
-  /** Most processes and threads of all containers together. 0 = no limit. */
+  /** All containers together may have at most this many processes and threads. 0 means no limit. */
   readonly pidsLimit: number;
   readonly sysctls: Readonly<Record<string, string>>;
   /**
    * Containers run only until the time given to `extendFence`. Runtimes without fences reject this with `Unsupported`.
    */
   readonly isFenced: boolean;
-  /** Directory for CRI-format container logs of this pod. */
+  /** `logDirectory` is the directory for CRI-format container logs of this pod. */
   readonly logDirectory: string;
 }
 
@@ -236,11 +250,14 @@ export interface ContainerConfig {
   readonly env: readonly { readonly name: string; readonly value: string }[];
   readonly mounts: readonly Mount[];
   readonly imageMounts?: readonly ImageMount[];
-  /** Id of a running container of the sandbox whose process namespace this container joins (CRI's `TARGET`). */
+  /**
+   * `targetContainerId` is the id of a running container of the sandbox whose process namespace this container joins
+   * (CRI's `TARGET`).
+   */
   readonly targetContainerId?: string;
   /** An example is `SIGQUIT`. The default is the image's signal. */
   readonly stopSignal?: string;
-  /** Devices of the host that the container may use. */
+  /** `devices` has the devices of the host that the container may use. */
   readonly devices?: readonly DeviceMapping[];
   /** Hooks run one after another when all mounts are complete, before the container's own process. */
   readonly hooks?: readonly ContainerHook[];
@@ -251,7 +268,7 @@ export interface ContainerConfig {
   readonly stdin: boolean;
   readonly stdinOnce: boolean;
   readonly tty: boolean;
-  /** Below the sandbox's logDirectory, e.g. `web/0.log`. */
+  /** `logPath` is below the sandbox's logDirectory, e.g. `web/0.log`. */
   readonly logPath: string;
 }
 
@@ -269,11 +286,13 @@ export interface Mount {
   readonly propagation: "private" | "hostToContainer" | "bidirectional";
 }
 
-/** The files of an image, read-only (KEP-4639). */
+/** An `ImageMount` has the files of an image, read-only (KEP-4639). */
 export interface ImageMount {
-  /** Reference or id of an image that is present. */
+  /** `image` is the reference or id of an image that is present. */
   readonly image: string;
-  /** Relative path in the image, or empty. It must exist. Symbolic links do not lead out of the image. */
+  /**
+   * `subPath` is a relative path in the image, or empty. It must exist. Symbolic links do not lead out of the image.
+   */
   readonly subPath: string;
   readonly containerPath: string;
 }
@@ -283,14 +302,17 @@ export interface DeviceMapping {
   readonly containerPath: string;
   /** Holds also for root of a container without privileges. */
   readonly readOnly?: boolean;
-  /** The permission bits. If they are absent, every user of the container may use the device. */
+  /** `mode` has the permission bits. If they are absent, every user of the container may use the device. */
   readonly mode?: number;
   /** The default is the container's user. */
   readonly uid?: number;
   readonly gid?: number;
 }
 
-/** A program of the host that prepares the container's files. It gets the container's state in OCI's form on stdin. */
+/**
+ * `ContainerHook` is a program of the host that prepares the container's files. It gets the container's state in OCI's
+ * form on stdin.
+ */
 export interface ContainerHook {
   readonly path: string;
   /** Includes the program's name as first element. */
@@ -299,9 +321,9 @@ export interface ContainerHook {
   readonly timeoutMs?: number;
 }
 
-/** What can change while containers run. */
+/** `CgroupResources` has what can change while containers run. */
 export interface CgroupResources {
-  /** Relative weight, cgroup v1 units (1024 = one CPU). */
+  /** `cpuShares` is a relative weight in the units of cgroup v1 (1024 = one CPU). */
   readonly cpuShares: number;
   /** The quota is in microseconds per `cpuPeriodUs`. 0 means no limit. */
   readonly cpuQuotaUs: number;
@@ -318,7 +340,7 @@ export interface ContainerResources extends CgroupResources {
   readonly hugePages?: readonly HugePages[];
 }
 
-/** An amount of memory in pages of one size. */
+/** `HugePages` is an amount of memory in pages of one size. */
 export interface HugePages {
   readonly pageBytes: number;
   readonly bytes: number;
@@ -341,10 +363,10 @@ export interface ContainerSecurity {
   readonly supplementalGroups: readonly number[];
   /** The groups that the image's /etc/group gives the user are left out (KEP-3619). */
   readonly hasStrictGroups?: boolean;
-  /** `NET_ADMIN`, or `ALL`; without `CAP_`. */
+  /** A capability is written without `CAP_`, such as `NET_ADMIN`, or is `ALL`. */
   readonly addCapabilities: readonly string[];
   readonly dropCapabilities: readonly string[];
-  /** `path`: a profile on the node, which is read when the container is created. */
+  /** `path` names a profile on the node, which is read when the container is created. */
   readonly seccomp: "runtimeDefault" | "unconfined" | { readonly path: string };
   readonly maskedPaths: readonly string[];
   readonly readonlyPaths: readonly string[];
@@ -359,16 +381,16 @@ export interface ContainerStatus {
   readonly createdAtMs: number;
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
-  /** 128 + signal when killed by one. */
+  /** `exitCode` is 128 + the signal if a signal has killed the process. */
   readonly exitCode: number;
   readonly signal: number;
-  /** `Completed`, `Error`, `OOMKilled`, `ContainerCannotRun`, … */
+  /** `reason` is a word such as `Completed`, `Error`, `OOMKilled` or `ContainerCannotRun`. */
   readonly reason: string;
   readonly message: string;
   readonly image: string;
-  /** `repository@sha256:…` of an image from a registry, otherwise the image's id. */
+  /** `imageId` is `repository@sha256:…` for an image from a registry, and otherwise the image's id. */
   readonly imageId: string;
-  /** Identity of the first process. It is absent if the runtime does not know it. */
+  /** `user` is the identity of the first process. It is absent if the runtime does not know it. */
   readonly user?: { readonly uid: number; readonly gid: number; readonly groups: readonly number[] };
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
@@ -385,7 +407,7 @@ export interface ExecOptions {
   readonly timeoutMs?: number;
 }
 
-/** A process with its streams. With a TTY everything comes on stdout. */
+/** `ProcessSession` is a process with its streams. With a TTY everything comes on stdout. */
 export interface ProcessSession {
   /** Resolves when the sink has taken the bytes (back-pressure). Rejects after the process is gone. */
   writeStdin(bytes: Uint8Array): Promise<void>;
@@ -404,16 +426,16 @@ export interface LogOptions {
   readonly follow: boolean;
   /** If `tailLines` is absent, the log is read from its beginning. */
   readonly tailLines?: number;
-  /** ms since the epoch; older records are left out. */
+  /** Records older than `sinceMs`, in ms since the epoch, are left out. */
   readonly sinceMs?: number;
   readonly signal?: AbortSignal;
 }
 
 export interface LogRecord {
-  /** RFC 3339 with nanoseconds. */
+  /** `time` has the format of RFC 3339, with nanoseconds. */
   readonly time: string;
   readonly stream: "stdout" | "stderr";
-  /** Line content without its newline; `partial` when the line goes on in the next record. */
+  /** `content` is the line without its newline. `partial` says that the line goes on in the next record. */
   readonly content: Uint8Array;
   readonly partial: boolean;
 }

@@ -3,7 +3,7 @@ import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
 import type { HttpServer } from "#lib/http/io.ts";
 import type { GatewayPort } from "#node/ingress/index.ts";
 
-/** While another program has a port. */
+/** While another program has a port, the proxy tries again at this interval. */
 const retryMs = 10_000;
 
 export class OpenPorts {
@@ -23,7 +23,7 @@ export class OpenPorts {
     this.#close = close;
   }
 
-  /** It names a port that could not be opened. */
+  /** `problem` names a port that could not be opened. */
   get problem(): string | undefined {
     return this.#problem;
   }

@@ -36,7 +36,7 @@ export const peerRoutes = defineComponent({
   },
 });
 
-/** It runs in the process that starts the pods, so no pod starts while the rules have no owner. */
+/** `networkPolicies` runs in the process that starts the pods, so no pod starts while the rules have no owner. */
 export const networkPolicies = defineComponent({
   name: "network policies",
   runsIn: "kubelet",

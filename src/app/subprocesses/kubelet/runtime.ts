@@ -13,7 +13,7 @@ import { ownPodCidr } from "./setup.ts";
 
 export interface NodeRuntime {
   readonly runtime: Runtime;
-  /** It has started. The simulated runtime has none. */
+  /** The pod network has started. The simulated runtime has none. */
   readonly network?: NodePodNetwork;
   /** Only the embedded runtime has it. */
   readonly images?: EmbeddedImages;
@@ -23,7 +23,7 @@ export interface NodeRuntimeOptions {
   readonly world: World;
   readonly config: NodeConfig;
   readonly paths: DataPaths;
-  /** The pods of this node get their addresses from it. */
+  /** The pods of this node get their addresses from `podCidr`. */
   readonly podCidr: string;
 }
 

@@ -21,7 +21,6 @@ import {
 const required = "requiredDuringSchedulingIgnoredDuringExecution";
 const preferred = "preferredDuringSchedulingIgnoredDuringExecution";
 
-/** The namespaces of a term. */
 type Among = Pick<PodAffinityTerm, "namespaces" | "namespaceSelector">;
 
 const inBoth: Among = { namespaces: [setUp, test] };

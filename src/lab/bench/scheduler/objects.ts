@@ -27,7 +27,7 @@ export function namespacesOf({ namespace, namespaces }: Group): readonly string[
     : Array.from({ length: namespaces }, (_, index) => `${namespace}-${index}`);
 }
 
-/** The prefix of the names of the pods. Groups in the same namespace need different ones. */
+/** Returns the prefix of the names of the pods. Groups in the same namespace need different ones. */
 export function prefixOf({ name }: Group): string {
   return `${name}-`;
 }
@@ -73,7 +73,7 @@ export function sliceOf(nodeName: string, count: number): ResourceSlice {
   return { metadata: { name: nodeName }, spec: { driver, nodeName, pool, devices } };
 }
 
-/** A claim and a volume that are bound to each other. */
+/** Returns a claim and a volume that are bound to each other. */
 export function storageOf(
   group: Group,
   index: number,

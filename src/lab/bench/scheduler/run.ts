@@ -27,7 +27,7 @@ export interface SchedulerRunOptions extends ControlPlaneOptions {
   readonly onProgress: (what: string, done: number, of: number) => void;
 }
 
-/** The output of `-o json`. The names include the units. */
+/** `SchedulerFigures` is the output of `-o json`. The names include the units. */
 export interface SchedulerFigures extends Size {
   readonly workload: string;
   readonly members: number;
@@ -39,7 +39,7 @@ export interface SchedulerFigures extends Size {
   readonly podsPerSecondP90: number;
   readonly createToBoundP50Ms: number;
   readonly createToBoundP99Ms: number;
-  /** Processor time of the whole process: client, API server, store and scheduler. */
+  /** `cpuMicrosecondsPerPod` is the processor time of the whole process: client, API server, store and scheduler. */
   readonly cpuMicrosecondsPerPod: number;
   readonly peakRssMegabytes: number;
   /** Upstream's CI fails below this rate, on its own machines. Absent if the size differs from upstream's. */

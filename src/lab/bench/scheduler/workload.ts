@@ -11,23 +11,25 @@ import type { HollowNode } from "#lab/hollow/index.ts";
 
 export interface Size {
   readonly nodes: number;
-  /** Pods that exist before the measurement. */
+  /** `initPods` counts the pods that exist before the measurement. */
   readonly initPods: number;
-  /** The number of pods that are measured. */
+  /** `pods` is the number of pods that are measured. */
   readonly pods: number;
 }
 
 export type PodTemplate = (index: number) => { readonly metadata?: Pod["metadata"]; readonly spec: PodSpec };
 
-/** Pods of one template. */
+/** The pods of a group have one template. */
 export interface Group {
   /** The names of the pods are this name, a dash and a number. */
   readonly name: string;
   readonly template: PodTemplate;
   readonly namespace: string;
-  /** If given, the pods are in this many namespaces, whose names are `namespace`, a dash and a number. */
+  /**
+   * If `namespaces` is given, the pods are in this many namespaces, whose names are `namespace`, a dash and a number.
+   */
   readonly namespaces?: number;
-  /** If given, each pod has a claim with such a volume. */
+  /** If `volume` is given, each pod has a claim with such a volume. */
   readonly volume?: (index: number) => PersistentVolumeSpec;
   /** Each pod has a ResourceClaim from a template. */
   readonly claimsDevice?: true;
@@ -39,11 +41,11 @@ export interface Group {
   readonly deletedPerSecond?: number;
 }
 
-/** The number of volumes of a driver that a node can attach. */
+/** `Attachable` gives the number of volumes of a driver that a node can attach. */
 export interface Attachable {
   readonly driver: string;
   readonly count: number;
-  /** The volume plugin of Kubernetes itself that this driver replaces. */
+  /** `replaces` is the volume plugin of Kubernetes itself that this driver replaces. */
   readonly replaces?: string;
 }
 
@@ -62,11 +64,11 @@ export interface Workload {
   readonly attachable?: Attachable;
   readonly devicesPerNode?: number;
   readonly namespaceLabels?: Readonly<Record<string, string>>;
-  /** A Service in the namespace of the measured pods. */
+  /** `service` is a Service in the namespace of the measured pods. */
   readonly service?: ServiceSpec;
   readonly before?: readonly Group[];
   readonly measured: Group;
-  /** Objects that are created and deleted during the measurement. */
+  /** `churn` has the objects that are created and deleted during the measurement. */
   readonly churn?: Churn;
 }
 
@@ -106,7 +108,7 @@ export const onlyNodeForAll: NodeSelectorTerm = {
   matchFields: [{ key: "metadata.name", operator: "In", values: [oneNode] }],
 };
 
-/** The namespaces of the initial and of the measured pods. */
+/** The initial pods and the measured pods each have a namespace. */
 export const setUp = "sched-0";
 export const test = "sched-1";
 

@@ -7,15 +7,15 @@ import { demand } from "./violation.ts";
 export interface LeaseRecord {
   readonly id: number;
   readonly ttlSeconds: number;
-  /** A key that is attached to the lease and never deleted by a client. */
+  /** `key` is a key that is attached to the lease and never deleted by a client. */
   readonly key: string;
   /** Times of the requests and answers that granted or renewed the lease. */
   readonly renewals: { readonly invokedMs: number; readonly returnedMs: number }[];
-  /** The time at which a client revoked the lease. */
+  /** `revokedMs` is the time at which a client revoked the lease. */
   revokedMs: number | undefined;
 }
 
-/** `clockDriftMax`: a leader's clock may be faster by this share. Throws Violation. */
+/** A leader's clock may be faster by the share `clockDriftMax`. Throws Violation. */
 export function checkLeases(leases: readonly LeaseRecord[], model: StoreModel, clockDriftMax: number): void {
   const byKey = new Map(leases.map((lease) => [lease.key, lease]));
   for (let revision = 2; revision <= model.last; revision++) {

@@ -21,7 +21,7 @@ export type Answer =
 
 export interface Operation {
   readonly client: string;
-  /** The member that was asked. */
+  /** `member` is the member that was asked. */
   readonly member: number;
   readonly asked: Asked;
   readonly invokedMs: number;

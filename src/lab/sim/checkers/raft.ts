@@ -7,13 +7,13 @@ import { demand } from "./violation.ts";
 
 export class RaftChecker {
   readonly #leaders = new Map<number, MemberId>();
-  /** The vote of a member in a term. Kept over restarts. */
+  /** `#votes` has the vote of a member in a term. Kept over restarts. */
   readonly #votes = new Map<string, MemberId>();
-  /** `#promises` holds what a member has acknowledged as durable. Kept over restarts. */
+  /** `#promises` holds what a member has acknowledged as durable. It is kept over restarts. */
   readonly #promises = new Map<MemberId, { term: number; ackTerm: number; ackIndex: number }>();
   readonly #forgetful = new Set<MemberId>();
   readonly #entries = new Map<number, CommittedEntry>();
-  /** The last entry that the running process of a member has applied. */
+  /** `#applied` has the last entry that the running process of a member has applied. */
   readonly #applied = new Map<MemberId, number>();
   #configuration: Configuration | undefined;
 
@@ -25,7 +25,7 @@ export class RaftChecker {
     return this.#entries.size;
   }
 
-  /** The newest configuration that is committed. */
+  /** Returns the newest configuration that is committed. */
   get configuration(): Configuration | undefined {
     return this.#configuration;
   }
@@ -64,7 +64,7 @@ export class RaftChecker {
     demand(this.#forgetful.has(member), () => `m${member} is said to have lost entries, and its disk has kept all`);
   }
 
-  /** The state that a process found on its disk. */
+  /** Reports the state that a process found on its disk. */
   finds(member: MemberId, { term, lastIndex }: { readonly term: number; readonly lastIndex: number }): void {
     const promised = this.#promises.get(member);
     if (promised === undefined) return;

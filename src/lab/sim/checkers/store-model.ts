@@ -10,11 +10,11 @@ import { demand } from "./violation.ts";
 
 interface Revision {
   readonly events: readonly StorageEvent[];
-  /** The time at which the first replica had applied the revision. */
+  /** `firstMs` is the time at which the first replica had applied the revision. */
   readonly firstMs: number;
 }
 
-/** The expected answer and events of a transaction. */
+/** `Evaluation` has the expected answer and events of a transaction. */
 export interface Evaluation {
   readonly response: TxnResponse;
   readonly events: readonly StorageEvent[];
@@ -24,10 +24,10 @@ const firstRevision = 1;
 
 export class StoreModel {
   readonly #revisions: Revision[] = [];
-  /** Ascending by modRevision, tombstones included. */
+  /** The versions ascend by modRevision, and include tombstones. */
   readonly #versions = new Map<string, KeyValue[]>();
 
-  /** The newest revision that any replica has applied. */
+  /** Returns the newest revision that any replica has applied. */
   get last(): number {
     return firstRevision + this.#revisions.length;
   }
@@ -60,7 +60,7 @@ export class StoreModel {
     return version === undefined || version.version === 0 ? undefined : version;
   }
 
-  /** The expected answer of a range when the store is at `revision`. */
+  /** Returns the expected answer of a range when the store is at `revision`. */
   range(request: RangeRequest, revision: number): RangeResponse {
     const at = request.revision || revision;
     const found = this.#select(request, at);

@@ -8,19 +8,19 @@ import { isSameKeyValue, isSameList, show } from "./equality.ts";
 import type { StoreModel } from "./store-model.ts";
 import { demand } from "./violation.ts";
 
-/** One watch on one member, from its start to its end. */
+/** `WatchRecord` is one watch on one member, from its start to its end. */
 export interface WatchRecord {
   readonly name: string;
   readonly request: WatchRequest & { readonly startRevision: number };
   readonly told: Delivery[];
-  /** The compact revision, when the watch was closed because of it. */
+  /** `compacted` is the compact revision, when the watch was closed because of it. */
   compacted: number | undefined;
   /** The watch was open at the end, on a member that was up to date. */
   isCurrent: boolean;
 }
 
 export type Delivery =
-  /** `compactRevision`: that of the member at this time. Events of that revision have no previous values. */
+  /** `compactRevision` is that of the member at this time. Events of that revision have no previous values. */
   | {
       readonly type: "events";
       readonly events: readonly StorageEvent[];

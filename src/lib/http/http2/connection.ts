@@ -42,7 +42,7 @@ export interface Http2Events {
   /** The other end accepts no new streams. */
   onGoAway(): void;
   onPong(): void;
-  /** This is the last event. All open streams are closed, without an event for each. */
+  /** `onError` is the last event. All open streams are closed, without an event for each. */
   onError(error: Http2Error): void;
 }
 
@@ -135,7 +135,7 @@ export class Http2Connection {
     if (this.#waiting.size > 0 && this.#out.length < this.#limits.outputBytesHigh) this.#pumpAll();
   }
 
-  /** This counts the waiting bytes of all streams and of `output`. */
+  /** `unsentBytes` counts the waiting bytes of all streams and of `output`. */
   get unsentBytes(): number {
     let bytes = this.#out.length;
     for (const { queue } of this.#waiting) bytes += queue.length;

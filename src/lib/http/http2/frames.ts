@@ -169,7 +169,7 @@ export class FrameWriter {
   }
 }
 
-/** This is twice the output at which the streams of a connection have to wait. */
+/** `largeBytes` is twice the output at which the streams of a connection have to wait. */
 const largeBytes = 512 * 1024;
 /** Allocating a buffer takes as long as filling it, so this many are kept for reuse. */
 const sparesMax = 16;

@@ -12,7 +12,7 @@ export class SendQueue {
     return this.#length;
   }
 
-  /** This is the first chunk. The queue must not be empty. */
+  /** `chunk` is the first chunk. The queue must not be empty. */
   get chunk(): Uint8Array {
     return this.#chunks[this.#first]!;
   }

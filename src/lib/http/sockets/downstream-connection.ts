@@ -16,7 +16,7 @@ export interface DownstreamTimeouts {
 
 export class DownstreamConnection implements LimitedConnection {
   readonly address: string;
-  /** This is undefined until the version of HTTP is known. */
+  /** `http` is undefined until the version of HTTP is known. */
   http: HttpSocket | undefined;
   /** These bytes arrived before the version of HTTP was known. */
   early: Uint8Array | undefined;

@@ -26,7 +26,7 @@ export interface HttpServerTls {
   readonly key: string;
   readonly cert: string;
   /**
-   * Each handshake calls this, so that a new certificate is used at once. The name is empty if the client has sent
+   * Each handshake calls `find`, so that a new certificate is used at once. The name is empty if the client has sent
    * none.
    */
   readonly find: (serverName: string) => TlsContext | undefined;

@@ -120,7 +120,7 @@ export interface ContainerConfigInput {
   readonly pod: Pod;
   readonly container: Container;
   readonly attempt: number;
-  /** See rounds.ts. */
+  /** rounds.ts explains rounds. */
   readonly round: number;
   readonly image: ImageStatus;
   readonly env: readonly EnvironmentVariable[];
@@ -198,8 +198,8 @@ function oomScoreAdj({ pod, container, machine }: ContainerConfigInput): number 
 }
 
 /**
- * The container's request, and its part of the pod-level request that no container has claimed. A sidecar is not killed
- * before all app containers are.
+ * Returns the container's request, and its part of the pod-level request that no container has claimed. A sidecar is
+ * not killed before all app containers are.
  */
 function protectedBytes(pod: Pod, container: Container): number {
   const spec = specOf(pod);

@@ -53,7 +53,7 @@ export interface StartRequest {
   readonly attempt: number;
   readonly round: number;
   readonly sandboxId: string;
-  /** The instances of all containers of the pod. */
+  /** `instances` has the instances of all containers of the pod. */
   readonly instances: readonly ContainerStatus[];
   readonly leftover?: string;
   readonly facts: DownwardFacts;
@@ -174,7 +174,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     return runtime.createContainer(sandboxId, config);
   }
 
-  /** /etc/hosts and the file for the termination message, unless the container mounts something else there. */
+  /** Returns /etc/hosts and the file for the termination message, unless the container mounts something else there. */
   async function kubeletMounts(
     { pod, container, attempt, facts }: StartRequest,
     own: readonly Mount[],
@@ -228,7 +228,9 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   };
 }
 
-/** The container whose processes an ephemeral container sees. In a shared process namespace it sees all anyway. */
+/**
+ * Returns the container whose processes an ephemeral container sees. In a shared process namespace it sees all anyway.
+ */
 function targetOf({ pod, container, instances }: StartRequest): string | undefined {
   const { targetContainerName: name } = container as EphemeralContainer;
   if (!name || specOf(pod).shareProcessNamespace || specOf(pod).hostPID) return undefined;

@@ -15,7 +15,7 @@ export interface ContainersPart extends Disposable {
   readonly start: ContainerStarter;
   readonly images: ImageManager;
   readonly logs: PodLogs;
-  /** It is the folder of `logs`. */
+  /** `logRoot` is the folder of `logs`. */
   readonly logRoot: string;
   readonly names: ClusterNames;
   /** Resolves when the Services are known, which the environment of a container names. */

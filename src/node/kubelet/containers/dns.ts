@@ -15,7 +15,10 @@ export function hostnameOf(pod: Pod): string {
   return hostnameOverride || hostname || pod.metadata.name!.slice(0, hostnameMax).replace(/[-.]+$/, "");
 }
 
-/** `hostname.subdomain.namespace.svc.domain`; undefined for a pod without a subdomain or with `hostnameOverride`. */
+/**
+ * Returns `hostname.subdomain.namespace.svc.domain`, or undefined for a pod without a subdomain or with
+ * `hostnameOverride`.
+ */
 export function fqdnOf(pod: Pod, { clusterDomain }: ClusterNames): string | undefined {
   const { subdomain, hostnameOverride } = specOf(pod);
   return subdomain && !hostnameOverride
@@ -23,7 +26,7 @@ export function fqdnOf(pod: Pod, { clusterDomain }: ClusterNames): string | unde
     : undefined;
 }
 
-/** The limits of upstream. */
+/** Upstream has the same limits. */
 const serversMax = 3;
 const searchesMax = 32;
 
@@ -67,7 +70,7 @@ fe00::1\tip6-allnodes
 fe00::2\tip6-allrouters
 `;
 
-/** The file that the kubelet mounts over /etc/hosts. */
+/** Returns the file that the kubelet mounts over /etc/hosts. */
 export function hostsFileOf(
   pod: Pod,
   names: ClusterNames,

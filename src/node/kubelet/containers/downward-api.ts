@@ -3,7 +3,7 @@ import { parseQuantity } from "#api/index.ts";
 import type { Container, Pod, ResourceFieldSelector } from "#api/types/core.v1.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
-/** What the downward API knows besides the pod's own object. */
+/** `DownwardFacts` is what the downward API knows besides the pod's own object. */
 export interface DownwardFacts {
   readonly nodeName: string;
   readonly hostIps: readonly string[];
@@ -46,7 +46,7 @@ export function fieldValue(pod: Pod, fieldPath: string, facts: DownwardFacts): s
   }
 }
 
-/** One `key="value"` per line, sorted; values are quoted as in Go. */
+/** Writes one `key="value"` per line, sorted; values are quoted as in Go. */
 function formatMap(map: Readonly<Record<string, string>> | undefined): string {
   return Object.entries(map ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -54,7 +54,9 @@ function formatMap(map: Readonly<Record<string, string>> | undefined): string {
     .join("\n");
 }
 
-/** A request or limit in units of the divisor, rounded up. Without a limit, that of the pod or the node counts. */
+/**
+ * Returns a request or limit in units of the divisor, rounded up. Without a limit, that of the pod or the node counts.
+ */
 export function resourceFieldValue(
   pod: Pod,
   own: Container | undefined,

@@ -8,7 +8,7 @@ const fileBytesMax = 2 ** 20;
 
 export const envFileKey = ({ volumeName, path }: FileKeySelector): string => `${volumeName}/${path}`;
 
-/** Texts of the files that the container names, by `envFileKey`. Missing files are left out. */
+/** Returns the texts of the files that the container names, by `envFileKey`. Missing files are left out. */
 export async function readEnvFiles(
   host: KubeletHost,
   container: Container,
@@ -31,8 +31,9 @@ export async function readEnvFiles(
 }
 
 /**
- * The first value of `key`. Lines are `NAME='value'`, empty, or comments; a value is taken as it is and may have several
- * lines. A space after `=` means an empty value, as in a shell. Errors do not quote the file, which may hold secrets.
+ * Returns the first value of `key`. Lines are `NAME='value'`, empty, or comments; a value is taken as it is and may
+ * have several lines. A space after `=` means an empty value, as in a shell. Errors do not quote the file, which may
+ * hold secrets.
  */
 export function envFileValue(text: string, key: string): string | undefined {
   const entry = /[ \t]*(?:#[^\n]*|([^=\s#][^=\n]*)(?<![ \t])=(?:'([^']*)'[ \t]*(?:#[^\n]*)?|[ \t][^\n]*))?(?:\n|$)/y;

@@ -6,7 +6,9 @@ import { envFileKey, envFileValue } from "./env-file.ts";
 import { Expander } from "./expansion.ts";
 import { specOf } from "../pod/pod-spec.ts";
 
-/** The objects that environment variables and volumes refer to. Undefined for a missing object. */
+/**
+ * Looks up the objects that environment variables and volumes refer to. The result is undefined for a missing object.
+ */
 export interface References {
   configMap(name: string): ConfigMap | undefined;
   secret(name: string): Secret | undefined;
@@ -16,10 +18,10 @@ export interface EnvironmentInput {
   readonly pod: Pod;
   readonly container: Container;
   readonly references: References;
-  /** All Services that this node knows of. */
+  /** `services` has all Services that this node knows of. */
   readonly services: Iterable<Service>;
   readonly facts: DownwardFacts;
-  /** Texts of env files, by `envFileKey`. */
+  /** `files` has the texts of env files, by `envFileKey`. */
   readonly files?: ReadonlyMap<string, string>;
 }
 
@@ -140,7 +142,7 @@ function serviceEnvironment({ pod, services }: EnvironmentInput): ReadonlyMap<st
   return result;
 }
 
-/** The variables of one Service, in the style of Docker links. */
+/** Returns the variables of one Service, in the style of Docker links. */
 function variablesOf(service: Service): readonly (readonly [string, string])[] {
   const prefix = service.metadata.name!.toUpperCase().replaceAll("-", "_");
   const host = service.spec!.clusterIP!;

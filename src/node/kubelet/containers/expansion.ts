@@ -2,9 +2,9 @@
 import { ContainerConfigError } from "./container-config-error.ts";
 
 const referencePattern = /\$\$|\$\(([^)]*)\)/g;
-/** The kernel's limit for one argument or variable (MAX_ARG_STRLEN). */
+/** `textLengthMax` is the kernel's limit for one argument or variable (MAX_ARG_STRLEN). */
 const textLengthMax = 128 * 1024;
-/** The kernel's limit for all of them together, with a stack of 8 MiB. */
+/** `totalLengthMax` is the kernel's limit for all of them together, with a stack of 8 MiB. */
 const totalLengthMax = 2 * 1024 * 1024;
 
 /**
@@ -45,7 +45,7 @@ export class Expander {
   }
 }
 
-/** The names that `text` refers to. */
+/** Returns the names that `text` refers to. */
 export function referencesIn(text: string): readonly string[] {
   return [...text.matchAll(referencePattern)].flatMap(([, name]) => (name === undefined ? [] : [name]));
 }

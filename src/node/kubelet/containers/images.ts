@@ -27,17 +27,26 @@ export interface ImageRequest {
   readonly signal: AbortSignal;
 }
 
-/** Images that were loaded on nodes. They count as present in the cluster, and no registry is asked for their names. */
+/**
+ * Shared images are those that were loaded on nodes. They count as present in the cluster, and no registry is asked for
+ * their names.
+ */
 export interface SharedImages extends Pick<ImageService, "pull"> {
-  /** `missing`: this node lacks the image, or has another version. `other`: the name means no shared image. */
+  /**
+   * `missing` means that this node lacks the image or has another version, and `other` that the name means no shared
+   * image.
+   */
   stateOf(image: string): Promise<"present" | "missing" | "other">;
   /** `onLoaded` is called when an image was loaded on any node. Returns unsubscribe. */
   onLoaded(listener: () => void): () => void;
-  /** A file of a shared image, for other nodes. */
+  /** Returns a file of a shared image, for other nodes. */
   blob(digest: string): Blob | undefined;
 }
 
-/** The next try after `ErrImageNeverPull` and `InvalidImageName`: the image may have been loaded by hand. */
+/**
+ * The next try after `ErrImageNeverPull` and `InvalidImageName` waits this long. The image may have been loaded by
+ * hand.
+ */
 const recheckMs = 10_000;
 
 export const isStartFailure = (result: ImageStatus | StartFailure): result is StartFailure => "step" in result;
@@ -180,7 +189,7 @@ export function rejectedOnAbort(signal: AbortSignal): Promise<never> {
 /** A failed pull is reported as ErrImagePull for this long, then as ImagePullBackOff. */
 const errorShownMs = 1000;
 
-/** The default of the API server: `latest` and images without a tag are pulled for each start. */
+/** Returns the default of the API server: `latest` and images without a tag are pulled for each start. */
 const defaultPolicy = (image: string): string => {
   const tag = /:([^/:@]+)$/.exec(image)?.[1];
   return !image.includes("@") && (tag === undefined || tag === "latest") ? "Always" : "IfNotPresent";

@@ -13,9 +13,12 @@ export interface PrivateImagesOptions {
 }
 
 interface Records {
-  /** Uids of Secrets, by image id. */
+  /** `secrets` has the uids of Secrets, by image id. */
   readonly secrets: Record<string, readonly string[]>;
-  /** References of the pulls with a secret that are under way. After a crash, their images count as private. */
+  /**
+   * `pulling` has the references of the pulls with a secret that are under way. After a crash, their images count as
+   * private.
+   */
   readonly pulling: string[];
 }
 

@@ -6,7 +6,7 @@ import { decodeText } from "./environment.ts";
 interface DockerAuthEntry {
   readonly username?: string;
   readonly password?: string;
-  /** base64 of `user:password` */
+  /** `auth` is `user:password` in base64. */
   readonly auth?: string;
 }
 
@@ -44,7 +44,7 @@ function credentialsOf({ username, password, auth }: DockerAuthEntry): RegistryA
   return colon < 0 ? undefined : { username: text.slice(0, colon), password: text.slice(colon + 1) };
 }
 
-/** The full name without tag and digest: `busybox:1.36` gives `docker.io/library/busybox`. */
+/** Returns the full name without tag and digest: `busybox:1.36` gives `docker.io/library/busybox`. */
 export function repositoryOf(image: string): string {
   const name = image.replace(/@.*$/, "").replace(/:[^/:]*$/, "");
   const [first, ...rest] = name.split("/");

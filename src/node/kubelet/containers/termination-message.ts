@@ -17,7 +17,7 @@ export interface TerminationMessagesOptions {
   readonly podDirectory: (podUid: string) => string;
 }
 
-/** The messages of one pod's ended containers, each read once. */
+/** Keeps the messages of one pod's ended containers, and reads each once. */
 export class TerminationMessages {
   readonly #options: TerminationMessagesOptions;
   readonly #byContainer = new Map<string, string>();

@@ -53,7 +53,7 @@ export async function readCdiSpecs(host: KubeletHost): Promise<readonly CdiSpec[
   return specs;
 }
 
-/** What a container gets for its devices. */
+/** `DeviceInjection` is what a container gets for its devices. */
 export interface DeviceInjection {
   readonly env: readonly { readonly name: string; readonly value: string }[];
   readonly mounts: readonly Mount[];
@@ -66,7 +66,7 @@ export const nothingInjected: DeviceInjection = { env: [], mounts: [], devices: 
 
 /** A device with other edits, such as network devices, cannot be used here. */
 const understood: ReadonlySet<string> = new Set(["env", "deviceNodes", "mounts", "additionalGids", "hooks"]);
-/** Hooks that run on the host before the container's own process. Others are not supported. */
+/** These hooks run on the host before the container's own process. Others are not supported. */
 const hookNames: ReadonlySet<string> = new Set(["prestart", "createRuntime", "createContainer"]);
 
 /** Throws when a device has no description, or one that this node does not support. */

@@ -10,9 +10,12 @@ export interface ClaimRecord {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
-  /** Uids of the pods that use the claim. */
+  /** `pods` has the uids of the pods that use the claim. */
   readonly pods: readonly string[];
-  /** The prepared devices by driver. The value is null if the driver was asked, or will be, and has not answered. */
+  /**
+   * `drivers` has the prepared devices by driver. The value is null if the driver was asked, or will be, and has not
+   * answered.
+   */
   readonly drivers: Readonly<Record<string, readonly PreparedDevice[] | null>>;
 }
 

@@ -46,7 +46,7 @@ const methodsOf = (version: string): DriverMethods => {
   };
 };
 
-/** By the version names of the registration, the preferred one first. */
+/** The keys are the version names of the registration. The preferred one comes first. */
 export const driverVersions: ReadonlyMap<string, DriverMethods> = new Map([
   ["v1.DRAPlugin", methodsOf("v1")],
   ["v1beta1.DRAPlugin", methodsOf("v1beta1")],

@@ -10,7 +10,7 @@ import { type DriverMethods, driverVersions } from "./driver-api.ts";
 
 export interface Driver {
   readonly name: string;
-  /** Path of the socket on which the driver serves claims. */
+  /** `endpoint` is the path of the socket on which the driver serves claims. */
   readonly endpoint: string;
   readonly methods: DriverMethods;
 }

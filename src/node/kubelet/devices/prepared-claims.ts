@@ -79,8 +79,8 @@ export class PreparedClaims {
   }
 
   /**
-   * Call this when no container of the pod runs any more. Resolves when every driver has unprepared the claims that no
-   * other pod uses. Tries until then, and calls `onFailure` after each failed try.
+   * Call `release` when no container of the pod runs any more. Resolves when every driver has unprepared the claims
+   * that no other pod uses. Tries until then, and calls `onFailure` after each failed try.
    */
   async release(podUid: string, onFailure: (message: string) => void): Promise<void> {
     for (const { uid, name } of this.#records.ofPod(podUid)) {
@@ -185,7 +185,9 @@ export class PreparedClaims {
   }
 }
 
-/** The claims of a container, named as claims or as extended resources. Without a request it is the whole claim. */
+/**
+ * Returns the claims of a container, named as claims or as extended resources. Without a request it is the whole claim.
+ */
 function requestsOf(pod: Pod, container: Container) {
   const { resourceClaimName: claimName, requestMappings = [] } = pod.status?.extendedResourceClaimStatus ?? {};
   const named = (container.resources?.claims ?? []).map(({ name, request }) => {

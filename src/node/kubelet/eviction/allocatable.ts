@@ -5,7 +5,7 @@ import { amountOf, type Threshold } from "./thresholds.ts";
 
 const resources = { "memory.available": "memory", "nodefs.available": "ephemeral-storage" } as const;
 
-/** The capacity without what the hard thresholds keep free. Pods that used that, too, would be evicted. */
+/** Returns the capacity without what the hard thresholds keep free. Pods that used that, too, would be evicted. */
 export function allocatableOf(
   capacity: Readonly<Record<string, string>>,
   thresholds: readonly Threshold[],

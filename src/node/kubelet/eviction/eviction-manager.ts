@@ -13,7 +13,7 @@ import type { Threshold } from "./thresholds.ts";
 import { resourceOf } from "./usage.ts";
 
 export interface EvictionPolicy extends PressurePolicy {
-  /** Longest time to shut down for a pod that is evicted because of a soft threshold. */
+  /** `podGraceSecondsMax` is the longest time to shut down for a pod that is evicted because of a soft threshold. */
   readonly podGraceSecondsMax: number;
 }
 
@@ -34,7 +34,7 @@ export interface EvictionManagerOptions {
   readonly world: World;
   readonly runtime: Pick<Runtime, "nodeStats" | "usage">;
   readonly events: KubeletEvents;
-  /** The kubelet's own directory. */
+  /** `directory` is the kubelet's own directory. */
   readonly directory: string;
   readonly policy: EvictionPolicy;
   readonly measurePod: MeasurePod;

@@ -17,7 +17,7 @@ export interface ImageCollectorOptions {
   readonly onRemoved: () => void;
 }
 
-/** Also how late a new image is noticed, whose minimum age counts from then. */
+/** The period is also how late a new image is noticed, whose minimum age counts from then. */
 const periodMs = 60_000;
 
 export class ImageCollector {

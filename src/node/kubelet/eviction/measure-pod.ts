@@ -14,9 +14,9 @@ export interface MeasurePodOptions {
 }
 
 export type MeasureWhat =
-  /** File by file. `pauseMs`: see `containerDiskUsage`. */
+  /** Disks are measured file by file. `containerDiskUsage` explains `pauseMs`. */
   | { readonly type: "disks"; readonly pauseMs: number }
-  /** `running`: by id of the container. */
+  /** The key of `running` is the id of the container. */
   | { readonly type: "memoryAndProcesses"; readonly running: ReadonlyMap<string, ContainerUsage> };
 
 export type MeasurePod = (pod: Pod, what: MeasureWhat) => Promise<PodUsage>;

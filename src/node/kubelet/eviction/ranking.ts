@@ -36,7 +36,7 @@ export function rankForEviction<T extends Candidate>(candidates: readonly T[], s
     .map(({ candidate }) => candidate);
 }
 
-/** Upstream's text. Each of its sentences ends with a space. */
+/** Returns upstream's text. Each of its sentences ends with a space. */
 export function evictionMessage({ pod, usage }: Candidate, threshold: Threshold, supplies: Supplies): string {
   const resource = resourceOf(threshold.signal);
   const supply = supplies[threshold.signal]!;

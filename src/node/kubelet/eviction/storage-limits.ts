@@ -15,7 +15,7 @@ export function hasStorageLimit(pod: Pod): boolean {
   );
 }
 
-/** Upstream's text about the first limit that the pod exceeds. */
+/** Returns upstream's text about the first limit that the pod exceeds. */
 export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
   const { containers, volumes = [] } = specOf(pod);
   for (const { name = "", emptyDir } of volumes) {

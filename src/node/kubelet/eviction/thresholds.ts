@@ -3,7 +3,7 @@ import { parseQuantity, quantityValue, tryParseQuantity } from "#api/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import type { EvictionSignal, Supply } from "#node/runtime/index.ts";
 
-/** An amount, or a part of the capacity. */
+/** `ThresholdValue` is an amount, or a part of the capacity. */
 export type ThresholdValue =
   | { readonly type: "amount"; readonly amount: number }
   | {
@@ -16,13 +16,13 @@ export type ThresholdValue =
 export interface Threshold {
   readonly signal: EvictionSignal;
   readonly value: ThresholdValue;
-  /** `gracePeriodMs` says how long less must be available before pods are evicted. 0 for hard thresholds. */
+  /** `gracePeriodMs` says how long less must be available before pods are evicted. It is 0 for hard thresholds. */
   readonly gracePeriodMs: number;
   /** `minimumReclaim` says how much more than the threshold must be available before the shortage is over. */
   readonly minimumReclaim?: ThresholdValue;
 }
 
-/** The thresholds by signal, as the flags give them. */
+/** `ThresholdSettings` has the thresholds by signal, as the flags give them. */
 export interface ThresholdSettings {
   readonly hard: ReadonlyMap<EvictionSignal, ThresholdValue>;
   readonly soft: ReadonlyMap<EvictionSignal, ThresholdValue>;
@@ -49,7 +49,7 @@ const mebibyte = 2 ** 20;
 export const defaultDiskMax = 100 * 2 ** 30;
 const partOfDisk = (part: number): ThresholdValue => ({ type: "part", part, capacityMax: defaultDiskMax });
 
-/** Upstream's, used if no hard threshold is given. */
+/** Upstream's thresholds apply if no hard threshold is given. */
 export const defaultHardThresholds: ThresholdSettings["hard"] = new Map<EvictionSignal, ThresholdValue>([
   ["memory.available", { type: "amount", amount: 100 * mebibyte }],
   ["nodefs.available", partOfDisk(0.1)],
@@ -77,7 +77,7 @@ export function thresholdsOf({
   return [...[...hard].map(([signal, value]) => withReclaim({ signal, value, gracePeriodMs: 0 })), ...softThresholds];
 }
 
-/** `memory.available<100Mi`, `nodefs.available<10%`. `0%` and `100%` switch a threshold off. */
+/** A text looks like `memory.available<100Mi` or `nodefs.available<10%`. `0%` and `100%` switch a threshold off. */
 export function parseThresholds(texts: readonly string[]): ReadonlyMap<EvictionSignal, ThresholdValue> {
   const values = parsePairs(texts, "<", "memory.available<100Mi", parseValue);
   for (const [signal, value] of values) if (value.type === "part" && value.part % 1 === 0) values.delete(signal);

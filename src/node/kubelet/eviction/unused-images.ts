@@ -5,7 +5,7 @@ import { defaultDiskMax } from "./thresholds.ts";
 export interface ImagePolicy {
   /** Images are removed when more than this percentage of the disk is used. The default is 85; see `isOver`. */
   readonly highThresholdPercent: number | undefined;
-  /** … until less than this is used. */
+  /** The removal of images goes on until less than this is used. */
   readonly lowThresholdPercent: number;
   /** Younger images stay, unless pods must be evicted otherwise. */
   readonly minimumAgeMs: number;
@@ -41,7 +41,7 @@ export function recordImages(
   );
 }
 
-/** The images that can go, the longest unused first, until `bytes` are free. */
+/** Returns the images that can go, the longest unused first, until `bytes` are free. */
 export function imagesToRemove(
   records: ImageRecords,
   { bytes, minimumAgeMs, nowMs }: { readonly bytes: number; readonly minimumAgeMs: number; readonly nowMs: number },

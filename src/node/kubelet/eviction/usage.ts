@@ -3,10 +3,10 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "#node/runtime/index.ts";
 import { podRequests } from "../pod/pod-spec.ts";
 
-/** The use of all instances of the container. */
+/** `ContainerUse` is the use of all instances of the container. */
 export interface ContainerUse extends ContainerDiskSpace {
   readonly name: string;
-  /** The working set. */
+  /** `memoryBytes` is the working set. */
   readonly memoryBytes: number;
   /** Threads count, too. */
   readonly processes: number;
@@ -14,11 +14,11 @@ export interface ContainerUse extends ContainerDiskSpace {
 
 export interface PodUsage {
   readonly containers: readonly ContainerUse[];
-  /** emptyDir volumes on the disk, by name. */
+  /** `volumes` has the emptyDir volumes on the disk, by name. */
   readonly volumes: ReadonlyMap<string, DiskSpace>;
 }
 
-/** What a signal is about. */
+/** `Shortage` is what a signal is about. */
 export interface Shortage {
   readonly signal: EvictionSignal;
   readonly hasDedicatedImageFs: boolean;

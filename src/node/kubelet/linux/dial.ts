@@ -110,7 +110,8 @@ function dialError(target: string, error: NodeJS.ErrnoException): string {
 }
 
 /**
- * A unary gRPC call without TLS. The messages are encoded by hand: the request is one string, the response one enum.
+ * Makes a unary gRPC call without TLS. The messages are encoded by hand: the request is one string, the response one
+ * enum.
  */
 export function checkGrpc({
   host,
@@ -157,7 +158,7 @@ export function checkGrpc({
   });
 }
 
-/** HealthCheckRequest { string service = 1; } after the five bytes of a gRPC message header. */
+/** Encodes HealthCheckRequest { string service = 1; } after the five bytes of a gRPC message header. */
 function encodeHealthRequest(service: string): Uint8Array {
   const name = new TextEncoder().encode(service);
   const body = name.length === 0 ? new Uint8Array() : Uint8Array.of(0x0a, name.length, ...name);
@@ -167,7 +168,7 @@ function encodeHealthRequest(service: string): Uint8Array {
   return message;
 }
 
-/** HealthCheckResponse { ServingStatus status = 1; }. A status of 0 is omitted on the wire. */
+/** Reads HealthCheckResponse { ServingStatus status = 1; }. A status of 0 is omitted on the wire. */
 const servingStatusOf = (message: Uint8Array): number => (message.length >= 7 && message[5] === 0x08 ? message[6]! : 0);
 
 const unimplemented = 12;

@@ -29,10 +29,10 @@ import { openBelow } from "./open-below.ts";
 import { createStorageHost } from "./storage/storage-host.ts";
 
 const directoryOnly = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
-/** O_PATH: refers to a file of any type, links included, without opening it. */
+/** O_PATH refers to a file of any type, links included, without opening it. */
 const pathOnly = 0o10000000 | constants.O_NOFOLLOW;
 
-/** `agentCommand`: see `createStorageHost`. */
+/** `createStorageHost` explains `agentCommand`. */
 export function createLinuxHost(options: {
   readonly directory: string;
   readonly agentCommand?: readonly string[];
@@ -136,8 +136,8 @@ const nestingMax = 500;
 const groupMode = 0o2770;
 
 /**
- * fsGroup: the group owns the whole tree, may read and write it, and will own new files there. Containers may change
- * the tree at the same time, so all changes go through descriptors, and a name that is replaced by a link has no
+ * With fsGroup, the group owns the whole tree, may read and write it, and will own new files there. Containers may
+ * change the tree at the same time, so all changes go through descriptors, and a name that is replaced by a link has no
  * effect.
  */
 async function setGroup(path: string, gid: number, depth = 0): Promise<void> {

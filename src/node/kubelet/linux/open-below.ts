@@ -42,7 +42,7 @@ async function openPath(path: string): Promise<FileHandle | undefined> {
   }
 }
 
-/** The first `size` bytes: the file may grow meanwhile. */
+/** Returns only the first `size` bytes, because the file may grow meanwhile. */
 function contentOf(file: FileHandle, size: number): ReadableStream<Uint8Array> {
   let left = size;
   return new ReadableStream<Uint8Array>(

@@ -7,7 +7,7 @@ import { containersOf, specOf, units } from "../pod/pod-spec.ts";
 const prefix = "hugepages-";
 const format = (bytes: number): string => formatQuantity(quantityFromValue(bytes, "BinarySI"));
 
-/** `{ "hugepages-2Mi": "1Gi" }` */
+/** The result looks like `{ "hugepages-2Mi": "1Gi" }`. */
 export const hugePageCapacity = (pools: readonly HugePages[]): Readonly<Record<string, string>> =>
   Object.fromEntries(pools.map(({ pageBytes, bytes }) => [prefix + format(pageBytes), format(bytes)]));
 

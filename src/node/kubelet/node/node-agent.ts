@@ -13,8 +13,8 @@ export interface NodeAgentOptions extends NodeObjectOptions, Pick<NodeLeaseOptio
 
 const retryMs = 1000;
 /**
- * Part of the lease's duration. After a longer silence the node controller may have marked the node as unknown: it
- * measures with another clock and from another moment.
+ * `suspectSilence` is a part of the lease's duration. After a longer silence the node controller may have marked the
+ * node as unknown: it measures with another clock and from another moment.
  */
 const suspectSilence = 0.5;
 

@@ -13,7 +13,7 @@ import { NodeAgent, type NodeAgentOptions } from "./node-agent.ts";
 import type { NodeFacts } from "./node-status.ts";
 
 export interface NodePart extends Disposable {
-  /** It is the Node as last read or written, and undefined before the registration. */
+  /** `object` is the Node as last read or written, and undefined before the registration. */
   readonly object: Node | undefined;
   /** The downward API and admission use these facts. */
   readonly facts: Omit<DownwardFacts, "podIps">;

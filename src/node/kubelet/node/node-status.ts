@@ -18,15 +18,18 @@ export interface NodeFacts {
   readonly kubeletPort: number;
   readonly images: readonly ImageStatus[];
   readonly pressure: ReadonlySet<PressureCondition>;
-  /** Unique names of the attached volumes that are mounted, or about to be. */
+  /** `volumesInUse` has the unique names of the attached volumes that are mounted, or about to be. */
   readonly volumesInUse?: readonly string[];
-  /** The reason why the node cannot run pods; undefined if it can. */
+  /** `notReady` says why the node cannot run pods. It is undefined if the node can. */
   readonly notReady: string | undefined;
 }
 
 const imagesMax = 50;
 
-/** Upstream's schedulers and API servers look for these names before they give a node such a pod (KEP-5328). Sorted. */
+/**
+ * Upstream's schedulers and API servers look for these names before they give a node such a pod (KEP-5328). The list is
+ * sorted.
+ */
 const declaredFeatures = [
   "InPlacePodLevelResourcesVerticalScaling",
   "InPlacePodVerticalScalingInitContainers",
@@ -132,7 +135,7 @@ function conditionsOf(facts: NodeFacts, previous: readonly NodeCondition[], nowM
   return [...foreign, ...own];
 }
 
-/** The status without the heartbeat times. A change of it is written at once. */
+/** Returns the status without the heartbeat times. A change of it is written at once. */
 export function significantNodeStatus(status: NodeStatus | undefined): unknown {
   return { ...status, conditions: status?.conditions?.map((each) => ({ ...each, lastHeartbeatTime: undefined })) };
 }

@@ -7,7 +7,7 @@ export interface PluginMethod<Request, Response> extends ClientMethod<Request, R
   readonly timeoutMs?: number;
 }
 
-/** One call to the plugin that listens on the socket. Rejects with an RpcError, or when no plugin listens. */
+/** Calls the plugin that listens on the socket. Rejects with an RpcError, or when no plugin listens. */
 export type PluginCall = <Request, Response>(
   path: string,
   method: PluginMethod<Request, Response>,

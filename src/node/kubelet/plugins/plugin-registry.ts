@@ -7,7 +7,7 @@ import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "./plugin-call.ts";
 import { getInfo, notifyRegistrationStatus, type PluginInfo } from "./registration-api.ts";
 
-/** `T`: what the kubelet needs to use a plugin of this type. */
+/** `T` is what the kubelet needs to use a plugin of this type. */
 export interface PluginHandler<T> {
   /** The type has the name that plugins use, e.g. `CSIPlugin`. */
   readonly type: string;
@@ -26,7 +26,10 @@ export interface PluginRegistryOptions {
   readonly onRegistered: () => void;
 }
 
-/** The registered plugins of one type. While a plugin is updated it can have two sockets; the newer one counts. */
+/**
+ * `Plugins` has the registered plugins of one type. While a plugin is updated it can have two sockets; the newer one
+ * counts.
+ */
 export interface Plugins<T> {
   get(name: string): T | undefined;
   /** Scans for new sockets if the plugin is not registered yet. */
@@ -42,7 +45,7 @@ interface Registration {
   readonly plugin: unknown;
 }
 
-/** Time for a plugin to come back, after an update of itself or of the kubelet. */
+/** `pluginAbsenceMs` is the time for a plugin to come back, after an update of itself or of the kubelet. */
 export const pluginAbsenceMs = 30_000;
 /** A socket may exist before its plugin listens, and long after the plugin is gone. */
 const retryMinMs = 1_000;
@@ -93,7 +96,7 @@ export class PluginRegistry {
     return [...this.#registered.values()].findLast((each) => each.type === type && each.name === name)?.plugin;
   }
 
-  /** One scan at a time. A call during a scan waits for the next one, which sees all changes. Never rejects. */
+  /** Scans do not overlap. A call during a scan waits for the next one, which sees all changes. Never rejects. */
   async #scan(): Promise<void> {
     await this.#scanning;
     this.#scanning ??= this.#scanOnce()

@@ -9,19 +9,18 @@ import { amountOf, podRequests, qosClassOf, specOf, units } from "./pod-spec.ts"
 import { type Refusal, unsupportedField } from "./supported-fields.ts";
 
 export interface Room {
-  /** Admitted pods that are not over, with their allocated sizes. */
+  /** `others` has the admitted pods that are not over, with their allocated sizes. */
   readonly others: readonly Pod[];
   readonly allocatable: Readonly<Record<string, string>>;
 }
 
 export interface AdmissionInput extends Room {
   readonly pod: Pod;
-  /** The pressure conditions of the node. */
   readonly pressure: ReadonlySet<PressureCondition>;
   readonly features: RuntimeVersion;
 }
 
-/** Upstream's list of safe sysctls: each affects only its own pod. */
+/** Upstream lists these sysctls as safe: each affects only its own pod. */
 const safeSysctls: ReadonlySet<string> = new Set([
   "kernel.shm_rmid_forced",
   "net.ipv4.ip_local_port_range",

@@ -18,7 +18,7 @@ export interface ContainerStopsOptions extends HandlerDependencies {
   readonly podIp: () => Promise<string>;
 }
 
-/** Text of the Killing event. */
+/** `killingMessage` is the text of the Killing event. */
 const killingMessage: Readonly<Record<Exclude<StopReason, "SandboxGone">, (name: string) => string>> = {
   StartupProbeFailed: (name) => `Container ${name} failed startup probe, will be restarted`,
   LivenessProbeFailed: (name) => `Container ${name} failed liveness probe, will be restarted`,

@@ -31,7 +31,7 @@ export class Fences {
     this.#options = options;
   }
 
-  /** Call this when a heartbeat is sent, and the result when the API server has taken it. */
+  /** Call `heartbeat` when a heartbeat is sent, and the result when the API server has taken it. */
   heartbeat(): () => void {
     const { runtime, log } = this.#options;
     const sentMs = runtime.fenceClockMs();
@@ -42,8 +42,8 @@ export class Fences {
   }
 
   /**
-   * For a new sandbox, which then need not wait for the next heartbeat. Does nothing for a pod without a fence. Never
-   * rejects.
+   * Extends the fence of a new sandbox, which then need not wait for the next heartbeat. Does nothing for a pod without
+   * a fence. Never rejects.
    */
   async extend(pod: Pod, sandboxId: string): Promise<void> {
     const { runtime, log } = this.#options;

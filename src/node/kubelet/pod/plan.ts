@@ -1,5 +1,5 @@
 /**
- * The decision of the kubelet about one pod: from what is known about it to what should be done now. Pure.
+ * A pure function decides, from what is known about one pod, what the kubelet should do now.
  *
  *   bound ──► volumes + sandbox ──► init containers, one after another (sidecars stay) ──► app containers
  *                                        │ back-off                                          │ back-off, probes
@@ -41,19 +41,22 @@ export interface PodView {
   readonly pod: Pod;
   /** An earlier plan has found the pod finished. The exits of its sidecars change nothing about that. */
   readonly isFinished: boolean;
-  /** Set once the pod must terminate: deleted, gone from the API, or failed by the kubelet. */
+  /**
+   * `termination` is set once the pod must terminate: it was deleted, is gone from the API, or was failed by the
+   * kubelet.
+   */
   readonly termination: Termination | undefined;
   /** The newest attempt is first. */
   readonly sandboxes: readonly SandboxStatus[];
   readonly containers: readonly ContainerStatus[];
-  /** See rounds.ts. */
+  /** rounds.ts explains rounds. */
   readonly round: number;
-  /** Keys of actions that are under way. */
+  /** `busy` has the keys of actions that are under way. */
   readonly busy: ReadonlySet<string>;
   readonly volumes: VolumesState;
   /** `sandboxRetryAtMs` says when a sandbox that could not be created is tried again. */
   readonly sandboxRetryAtMs: number;
-  /** The longest delay before the restart of a container. The default is 5 minutes. */
+  /** `restartDelayMsMax` is the longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
   /** The key is the container name. */
   readonly lastStarts: ReadonlyMap<string, LastStart>;
@@ -82,12 +85,12 @@ export type VolumesState =
     }
   | { readonly type: "failed"; readonly retryAtMs: number };
 
-/** What the probes of a container say together. */
+/** `ProbeResult` is what the probes of a container say together. */
 export interface ProbeResult {
   /** The startup probe has succeeded, or there is none. */
   readonly started: boolean;
   readonly ready: boolean;
-  /** The probe whose failure requires a restart. */
+  /** `failed` is the probe whose failure requires a restart. */
   readonly failed?: "liveness" | "startup";
 }
 
@@ -106,7 +109,7 @@ export type PodAction =
       readonly target: ContainerWithRole;
       readonly attempt: number;
       readonly round: number;
-      /** Id of an instance of this attempt that was created but never ran. */
+      /** `leftover` is the id of an instance of this attempt that was created but never ran. */
       readonly leftover?: string;
       /** The back-off is in force for the next restart. */
       readonly backoff?: Backoff;
@@ -122,8 +125,8 @@ export type PodAction =
   | { readonly type: "removeContainer"; readonly key: string; readonly containerId: string };
 
 /**
- * `SandboxGone`: the container died with its sandbox, only the runtime still shows it. It gets neither a hook nor time,
- * and neither does a container whose round has ended.
+ * `SandboxGone` means that the container died with its sandbox, only the runtime still shows it. It gets neither a hook
+ * nor time, and neither does a container whose round has ended.
  */
 export type StopReason =
   | "SandboxGone"
@@ -140,7 +143,7 @@ export interface PodPlan {
   readonly wakeAtMs?: number;
   /** `waiting` says why containers are held back, by container name. */
   readonly waiting: ReadonlyMap<string, { readonly reason: string; readonly message: string }>;
-  /** Ended instances whose restart delay is not over. */
+  /** `delayed` has ended instances whose restart delay is not over. */
   readonly delayed: readonly ContainerStatus[];
   /** The pod must fail. The worker remembers this, and the next plan terminates the pod. */
   readonly fail?: { readonly reason: string; readonly message: string };
@@ -150,7 +153,7 @@ export interface PodPlan {
   readonly terminated: boolean;
 }
 
-/** The least time between SIGTERM and SIGKILL, also after the deadline. */
+/** `graceSecondsMin` is the least time between SIGTERM and SIGKILL, also after the deadline. */
 export const graceSecondsMin = 2;
 
 /**
@@ -166,7 +169,7 @@ export function planPod(view: PodView): PodPlan {
   return builder.plan();
 }
 
-/** Instances of one container, newest attempt first. */
+/** Returns instances of one container, newest attempt first. */
 export function instancesOf(containers: readonly ContainerStatus[], name: string): readonly ContainerStatus[] {
   return containers.filter((each) => each.name === name).sort((a, b) => b.attempt - a.attempt);
 }
@@ -226,7 +229,7 @@ class PlanBuilder {
   }
 }
 
-/** activeDeadlineSeconds, counted from status.startTime. */
+/** Checks activeDeadlineSeconds, which counts from status.startTime. */
 function isOutOfTime(builder: PlanBuilder): boolean {
   const { pod, nowMs } = builder.view;
   const seconds = specOf(pod).activeDeadlineSeconds;
@@ -299,7 +302,7 @@ export function hasInitialized(view: PodView): boolean {
   return specOf(view.pod).containers.some(({ name }) => current.some((each) => each.name === name));
 }
 
-/** `blocked`: app containers may not start yet. */
+/** `blocked` means that app containers may not start yet. */
 function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInitialized: boolean): "done" | "blocked" {
   const { view } = builder;
   const inSandbox = instancesIn(view, sandbox.id);
@@ -323,7 +326,7 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
   return "done";
 }
 
-/** Busy from the pull of the image to the end of the postStart hook. */
+/** This key is busy from the pull of the image to the end of the postStart hook. */
 export const startingKey = (name: string): string => `starting:${name}`;
 
 /** Returns whether the container's postStart hook has not ended yet. */
@@ -400,7 +403,9 @@ function isChanged(container: Container, { annotations }: ContainerStatus): bool
   return hash !== undefined && hash !== containerHash(container);
 }
 
-/** `wait`: the restart delay is not over. Otherwise the back-off that is in force after this start. */
+/**
+ * Returns `wait` if the restart delay is not over. Otherwise it returns the back-off that is in force after this start.
+ */
 function planRestart(
   builder: PlanBuilder,
   { container, role }: ContainerWithRole,

@@ -19,7 +19,7 @@ export interface ContainerWithRole {
 
 export const specOf = (pod: Pod): PodSpec => pod.spec ?? { containers: [], initContainers: [] };
 
-/** All containers: init containers and sidecars in their order, then app containers, then ephemeral ones. */
+/** Returns all containers: init containers and sidecars in their order, then app containers, then ephemeral ones. */
 export function containersOf(pod: Pod): readonly ContainerWithRole[] {
   const spec = specOf(pod);
   return [
@@ -32,10 +32,10 @@ export function containersOf(pod: Pod): readonly ContainerWithRole[] {
 export const findContainer = (pod: Pod, name: string): ContainerWithRole | undefined =>
   containersOf(pod).find(({ container }) => container.name === name);
 
-/** KEP-753: an init container that restarts always is a sidecar. */
+/** An init container that restarts always is a sidecar (KEP-753). */
 const initRole = (container: Container): ContainerRole => (container.restartPolicy === "Always" ? "sidecar" : "init");
 
-/** `name_namespace(uid)`, as upstream's messages name a pod. */
+/** Returns `name_namespace(uid)`, as upstream's messages name a pod. */
 export const describePod = (pod: Pod): string => `${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`;
 
 export const sourceAnnotation = "kubernetes.io/config.source";
@@ -63,7 +63,7 @@ export function shouldRestart(pod: Pod, { container, role }: ContainerWithRole, 
   return policy === "Always" || (policy === "OnFailure" && exitCode !== 0);
 }
 
-/** The action of the first restart rule that matches the exit code. */
+/** Returns the action of the first restart rule that matches the exit code. */
 export function restartActionOf({ restartPolicyRules }: Container, exitCode: number): string | undefined {
   return restartPolicyRules?.find(({ exitCodes }) => {
     if (!exitCodes) return false;
@@ -99,11 +99,11 @@ export const milli = (text: string | undefined): number =>
 export const units = (text: string | undefined): number =>
   text === undefined ? 0 : Number(quantityValue(parseQuantity(text)));
 
-/** The PersistentVolumeClaim behind a volume; undefined for volumes of other types. */
+/** Returns the name of the PersistentVolumeClaim behind a volume, or undefined for volumes of other types. */
 export const claimNameOf = (pod: Pod, { name, persistentVolumeClaim, ephemeral }: Volume): string | undefined =>
   ephemeral ? `${pod.metadata.name}-${name}` : persistentVolumeClaim?.claimName;
 
-/** The volumes that a container uses. As upstream, no others are set up, so their sources need not exist. */
+/** Returns the volumes that a container uses. As upstream, no others are set up, so their sources need not exist. */
 export function usedVolumesOf(pod: Pod): readonly Volume[] {
   const names = containersOf(pod).flatMap(({ container: { volumeMounts = [], volumeDevices = [], env = [] } }) => [
     ...[...volumeMounts, ...volumeDevices].map(({ name }) => name),

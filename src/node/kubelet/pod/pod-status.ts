@@ -8,7 +8,7 @@ import { hasRounds, roundOf } from "./rounds.ts";
 
 export interface StatusInput extends ContainerStatusInput {
   readonly hostIps: readonly string[];
-  /** The start time of a pod whose status has none yet. */
+  /** `acceptedAtMs` is the start time of a pod whose status has none yet. */
   readonly acceptedAtMs: number;
   /** `failure` is set when the kubelet has failed the pod. */
   readonly failure?: { readonly reason: string; readonly message: string; readonly isDisruption?: boolean };
@@ -98,7 +98,10 @@ interface OwnCondition {
 /** The kubelet removes these conditions when they no longer hold. */
 export const transientConditions: readonly string[] = ["PodResizePending", "PodResizeInProgress"];
 
-/** Conditions of the kubelet. The status writer adds those of other clients, and keeps the times of unchanged ones. */
+/**
+ * Returns the conditions of the kubelet. The status writer adds those of other clients, and keeps the times of
+ * unchanged ones.
+ */
 function conditionsOf(input: StatusInput, { phase, ofRole }: { phase: string; ofRole: OfRole }): PodCondition[] {
   const { pod, nowMs } = input.view;
   const containersReady = containersReadyCondition(phase, [...ofRole("sidecar"), ...ofRole("app")]);

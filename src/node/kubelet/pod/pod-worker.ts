@@ -46,7 +46,6 @@ import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
 import { StartHistory } from "./start-history.ts";
 import { versionOf } from "./status-writer.ts";
 
-/** What all workers share. */
 export interface PodWorkerOptions {
   readonly world: World;
   readonly runtime: Runtime;
@@ -60,15 +59,15 @@ export interface PodWorkerOptions {
   readonly startContainer: ContainerStarter;
   readonly admitToNetwork: AdmitToNetwork;
   readonly names: ClusterNames;
-  /** The longest delay before the restart of a container. The default is 5 minutes. */
+  /** `restartDelayMsMax` is the longest delay before the restart of a container. The default is 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
   readonly machineDns: DnsConfig;
-  /** Undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
+  /** Resolves with undefined for a pod without a RuntimeClass. Rejects when the class cannot be read. */
   readonly runtimeHandlerOf: (pod: Pod) => Promise<string | undefined>;
-  /** See fences.ts. */
+  /** fences.ts explains fences. */
   readonly extendFence: (pod: Pod, sandboxId: string) => Promise<void>;
   readonly logRoot: string;
-  /** Most processes and threads of a pod. */
+  /** A pod may have at most this many processes and threads. */
   readonly pidsLimit: number;
   readonly logs: PodLogs;
   readonly podDirectory: (podUid: string) => string;
@@ -86,7 +85,6 @@ export interface PodWorkerOptions {
  */
 export type AdmitToNetwork = (pod: Pod, addresses: readonly string[]) => Promise<string | undefined>;
 
-/** Why the kubelet ends a pod. */
 export interface PodFailure {
   readonly reason: string;
   readonly message: string;
@@ -123,17 +121,17 @@ export class PodWorker {
   readonly #resize: PodResize;
   readonly #replacements = new Replacements();
   readonly #starts = new StartHistory();
-  /** The network of the newest sandbox. */
+  /** `#network` is the network of the newest sandbox. */
   #network: { readonly sandboxId: string; readonly admitted: Promise<string | undefined> } | undefined;
-  /** Keys of the actions that are under way. */
+  /** `#busy` has the keys of the actions that are under way. */
   readonly #busy = new Set<string>();
   /** `#announcedBackoffs` maps a container name to the instance whose back-off has had its event. */
   readonly #announcedBackoffs = new Map<string, string>();
-  /** Aborted when the pod terminates, to end the starts that are under way. */
+  /** `#starting` is aborted when the pod terminates, to end the starts that are under way. */
   readonly #starting = new AbortController();
-  /** The pod as the API has it. */
+  /** `#wanted` is the pod as the API has it. */
   #wanted: Pod;
-  /** The pod with the sizes that are allocated. */
+  /** `#pod` is the pod with the sizes that are allocated. */
   #pod: Pod;
   #state: WorkerState = "bound";
   #passes: PassState = "idle";
@@ -368,7 +366,7 @@ export class PodWorker {
     this.#options.report(this.#pod, status);
   }
 
-  /** One event for each back-off. */
+  /** Records one event for each back-off. */
   #announceBackoffs({ delayed }: PodPlan): void {
     for (const { id, name } of delayed) {
       if (this.#announcedBackoffs.get(name) === id) continue;

@@ -36,7 +36,7 @@ export interface PodWorkersOptions extends Omit<
   readonly terminations: { follow(first: PodStatus | undefined): (status: PodStatus) => void };
   /** Holds one directory for each pod, named by its uid. */
   readonly podsDirectory: string;
-  /** Uids of the pods for which drivers have prepared or mounted something. */
+  /** Returns the uids of the pods for which drivers have prepared or mounted something. */
   readonly podsOfDrivers: () => readonly string[];
 }
 

@@ -40,7 +40,7 @@ export interface PodsPartOptions {
   readonly node: Pick<NodePart, "object" | "facts" | "state" | "refresh">;
   readonly volumes: VolumesPart;
   readonly containers: ContainersPart;
-  /** It has the pods that the API has bound to this node. */
+  /** `boundPods` has the pods that the API has bound to this node. */
   readonly boundPods: Informer<Pod>;
   readonly settings: Pick<
     KubeletOptions,

@@ -4,7 +4,7 @@ import type { StopRequest } from "./container-stops.ts";
 import { instancesOf, type PodView, type StopReason } from "./plan.ts";
 import { findContainer, shouldRestart } from "./pod-spec.ts";
 
-/** The longest time that the API may show a replaced container as running after its exit. */
+/** `gapHiddenMs` is the longest time that the API may show a replaced container as running after its exit. */
 const gapHiddenMs = 2000;
 
 export class Replacements {

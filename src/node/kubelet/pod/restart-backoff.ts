@@ -1,12 +1,12 @@
 /**
- * How long a container that ended waits before it is started again (CrashLoopBackOff): 10 s after the first restart,
- * then twice as long each time, 5 minutes at most. Failed image pulls wait as long. Pure: time is an argument.
+ * A container that ended waits before it is started again (CrashLoopBackOff): 10 s after the first restart, then twice
+ * as long each time, 5 minutes at most. Failed image pulls wait as long.
  */
 import { isFromFuture } from "#lib/base/index.ts";
 
 export interface Backoff {
   readonly delayMs: number;
-  /** Time of the failure that led to this delay. */
+  /** `sinceMs` is the time of the failure that led to this delay. */
   readonly sinceMs: number;
 }
 
@@ -15,7 +15,7 @@ const maxMs = 300_000;
 /** A container that ran this long starts over at the initial delay. */
 const resetMs = 2 * maxMs;
 
-/** The rest of the delay after a failure at `failedAtMs`. Undefined means to try at once. */
+/** Returns the rest of the delay after a failure at `failedAtMs`. Undefined means to try at once. */
 export function remainingDelay(backoff: Backoff | undefined, failedAtMs: number, nowMs: number): number | undefined {
   if (!backoff || failedAtMs - backoff.sinceMs > resetMs || isFromFuture(failedAtMs, nowMs)) return undefined;
   const remaining = failedAtMs + backoff.delayMs - nowMs;
@@ -27,7 +27,7 @@ export function nextBackoff(backoff: Backoff | undefined, failedAtMs: number): B
   return { delayMs: Math.min(2 * backoff.delayMs, maxMs), sinceMs: failedAtMs };
 }
 
-/** A run of a container that is over. */
+/** `EndedRun` is a run of a container that is over. */
 export interface EndedRun {
   readonly attempt: number;
   readonly startedAtMs: number;

@@ -1,6 +1,6 @@
 /**
- * The restart rule `RestartAllContainers` (KEP-5532): the exit of one container kills all others, and the pod begins
- * again with its first init container, in the same sandbox and with the same volumes. Pure.
+ * The restart rule `RestartAllContainers` (KEP-5532) means that the exit of one container kills all others, and the pod
+ * begins again with its first init container, in the same sandbox and with the same volumes.
  *
  * Each such run of the pod is a round. Containers carry the number of their round, so the runtime's records alone say
  * where a pod is, also to a kubelet that has started again.
@@ -18,7 +18,7 @@ export const hasRounds = (pod: Pod): boolean =>
 
 export const roundOf = ({ annotations }: ContainerStatus): number => Number(annotations[roundAnnotation] ?? 0);
 
-/** The round of the newest containers, or the next one if an exit has ended it. */
+/** Returns the round of the newest containers, or the next one if an exit has ended it. */
 export function currentRound(pod: Pod, instances: readonly ContainerStatus[]): number {
   const newest = Math.max(0, ...instances.map(roundOf));
   const endsRound = (instance: ContainerStatus) => {

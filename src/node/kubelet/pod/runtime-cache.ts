@@ -4,7 +4,7 @@
  */
 import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
 
-/** A pod as the runtime knows it. */
+/** `RuntimePod` is a pod as the runtime knows it. */
 export interface RuntimePod {
   /** The newest attempt is first. */
   readonly sandboxes: readonly SandboxStatus[];
@@ -14,9 +14,9 @@ export interface RuntimePod {
 export interface RuntimeCache {
   /** The result is at least as new as the moment of the call. */
   pod(uid: string): Promise<RuntimePod>;
-  /** Uids of all pods that the runtime knows. */
+  /** Returns the uids of all pods that the runtime knows. */
   uids(): Promise<readonly string[]>;
-  /** The pod of a sandbox, as of the last listing. */
+  /** Returns the pod of a sandbox, as of the last listing. */
   uidOfSandbox(sandboxId: string): string | undefined;
   /** The next call lists anew. */
   invalidate(): void;

@@ -2,7 +2,7 @@
 import type { Backoff } from "./restart-backoff.ts";
 
 export interface StartFailure {
-  /** Shown in the container's waiting state, as is the message. */
+  /** The container's waiting state shows `reason` and the message. */
   readonly reason: string;
   readonly message: string;
   readonly retryAtMs: number;
@@ -11,7 +11,7 @@ export interface StartFailure {
 }
 
 export interface LastStart {
-  /** The delay before the next restart. */
+  /** `backoff` is the delay before the next restart. */
   readonly backoff?: Backoff;
   readonly failure?: StartFailure;
 }

@@ -19,10 +19,10 @@ export interface StatusWriter {
 }
 
 interface PodEntry {
-  /** The newest known object, from the informer or from the answer to a write. */
+  /** `pod` is the newest known object, from the informer or from the answer to a write. */
   pod: Pod;
   wanted: PodStatus;
-  /** The last written status, and the status in the answer. See `isSent`. */
+  /** `sent` has the last written status, and the status in the answer. See `isSent`. */
   sent: { readonly status: PodStatus; readonly answer: PodStatus | undefined } | undefined;
   running: Promise<void> | undefined;
   dirty: boolean;
@@ -42,7 +42,7 @@ const retryMaxMs = 10_000;
 export function createStatusWriter(options: {
   readonly world: World;
   readonly client: Client;
-  /** The object as the server returned it. */
+  /** `onWritten` is the object as the server returned it. */
   readonly onWritten: (pod: Pod) => void;
 }): StatusWriter {
   const { world, client } = options;

@@ -4,7 +4,6 @@ import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 
-/** Why the node does not take a pod. */
 export interface Refusal {
   readonly reason: string;
   readonly message: string;

@@ -38,7 +38,7 @@ export interface HandlerDependencies {
 export interface HandlerOutcome {
   readonly ok: boolean;
   readonly output: string;
-  /** A success that the user should know about. */
+  /** `isDoubtful` marks a success that the user should know about. */
   readonly isDoubtful?: true;
 }
 

@@ -20,7 +20,8 @@ export interface ProbeTarget {
   readonly podIp: string;
   readonly startedAtMs: number;
   /**
-   * Last reported of this instance. A restarted kubelet begins with it, or ready pods would be unready for a moment.
+   * `reported` has what was last reported of this instance. A restarted kubelet begins with it, or ready pods would be
+   * unready for a moment.
    */
   readonly reported: { readonly started: boolean; readonly ready: boolean };
   /** A terminating pod gets only its readiness probes. */
@@ -45,13 +46,12 @@ export interface ProbeProblem {
 }
 
 export interface ProbeManager {
-  /** Probes exactly these containers of the pod. Cheap when nothing changed. */
+  /** Probes exactly these containers of the pod. The call is cheap when nothing changed. */
   watch(podUid: string, targets: readonly ProbeTarget[]): void;
   resultOf(containerId: string): ProbeResult;
   stop(): void;
 }
 
-/** The probes of one container. */
 interface Prober {
   readonly podUid: string;
   target: ProbeTarget;

@@ -5,7 +5,7 @@ export type ProbeKind = "startup" | "liveness" | "readiness";
 
 export interface ProbeState {
   readonly passing: boolean;
-  /** Number of equal outcomes in a row, and their value. */
+  /** `streak` counts the equal outcomes in a row. */
   readonly streak: number;
   readonly lastOk: boolean | undefined;
   /** `failureThreshold` is reached. A startup or liveness probe then restarts the container. */

@@ -1,5 +1,5 @@
 /**
- * The steps from the sizes in force to the allocated ones. Pure.
+ * Plans the steps from the sizes in force to the allocated ones.
  *
  * The limits of the pod rise first and fall last, so that they never hold a container below its own limit. Control
  * groups v1 refuse any other order.
@@ -22,7 +22,9 @@ export type ResizeStep = { readonly from: CgroupResources; readonly to: CgroupRe
 
 export interface ResizePlan {
   readonly steps: readonly ResizeStep[];
-  /** Ids of the containers that get their new size by a restart. The pod's limits fall after that. */
+  /**
+   * `restarts` has the ids of the containers that get their new size by a restart. The pod's limits fall after that.
+   */
   readonly restarts: ReadonlySet<string>;
 }
 
@@ -58,7 +60,7 @@ function needsRestart({ resizePolicy = [] }: Container, from: ContainerSize, to:
 const sandboxStep = (from: CgroupResources, to: CgroupResources): ResizeStep[] =>
   semanticallyEqual(from, to) ? [] : [{ type: "sandbox", from, to }];
 
-/** The weight of `wanted`, and the higher of each two limits. */
+/** Returns the weight of `wanted`, and the higher of each two limits. */
 function covering(inForce: CgroupResources, wanted: CgroupResources): CgroupResources {
   const higher = (a: number, b: number) => (a === 0 || b === 0 ? 0 : Math.max(a, b));
   return {

@@ -37,17 +37,18 @@ export interface PodResizeOptions {
   readonly podDirectory: (podUid: string) => string;
 }
 
-/** Why the node cannot give a pod the sizes that it wants. `Deferred`: until other pods make room. */
+/**
+ * A refusal says why the node cannot give a pod the sizes that it wants. `Deferred` lasts until other pods make room.
+ */
 export interface ResizeRefusal {
   readonly reason: "Deferred" | "Infeasible";
   readonly message: string;
 }
 
-/** What the plan and the status of a pod need to know. */
 export interface ResizeView {
-  /** The time at which `actuate` has work. It is undefined if there is none. */
+  /** `dueAtMs` is the time at which `actuate` has work. It is undefined if there is none. */
   readonly dueAtMs?: number | undefined;
-  /** Ids of the containers that get their new size by a restart. */
+  /** `restarts` has the ids of the containers that get their new size by a restart. */
   readonly restarts: ReadonlySet<string>;
   /** `inForce` holds the sizes of running containers by id. */
   readonly inForce: ReadonlyMap<string, ContainerSize>;
@@ -57,7 +58,7 @@ export interface ResizeView {
 
 export const notResized: ResizeView = { restarts: new Set(), inForce: new Map() };
 
-/** The content of the file. */
+/** `SavedSizes` is the content of the file. */
 export interface SavedSizes {
   readonly allocated: PodSizes;
   /** `sandboxes` holds what is in force, by id, where it differs from the annotation. */
@@ -86,7 +87,10 @@ export class PodResize {
   readonly #options: PodResizeOptions;
   #sizes: SavedSizes;
   #isSaved = true;
-  /** The newest spec that is known to want the allocated sizes. Most updates of a pod leave its spec alone. */
+  /**
+   * `#allocatedGeneration` is the newest spec that is known to want the allocated sizes. Most updates of a pod leave
+   * its spec alone.
+   */
   #allocatedGeneration: number | undefined;
   /**
    * `#mayDiffer` is false until the sizes may have changed: most pods are never resized, and nothing is compared for
@@ -108,12 +112,14 @@ export class PodResize {
     return this.#pending?.reason === "Deferred";
   }
 
-  /** The pod with the allocated sizes. */
+  /** Returns the pod with the allocated sizes. */
   allocatedPod(wanted: Pod): Pod {
     return this.#isAllocated(wanted) ? wanted : withSizes(wanted, this.#sizes.allocated);
   }
 
-  /** Allocates the sizes that the spec wants, unless `refusalOf` names a reason. True if anything has changed. */
+  /**
+   * Allocates the sizes that the spec wants, unless `refusalOf` names a reason. Returns true if anything has changed.
+   */
   allocate(wanted: Pod, refusalOf: (pod: Pod) => ResizeRefusal | undefined): boolean {
     const before = this.#pending;
     this.#pending = undefined;

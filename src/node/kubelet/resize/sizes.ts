@@ -1,5 +1,5 @@
 /**
- * The requests and limits of a pod and its containers, and the control groups that follow from them. Pure.
+ * Computes the requests and limits of a pod and its containers, and the control groups that follow from them.
  *
  * A pod has three sets of sizes (KEP-1287): its spec says what is wanted, the kubelet allocates that if the node has
  * room, and the control groups have what is in force.
@@ -10,7 +10,7 @@ import type { CgroupResources } from "#node/runtime/index.ts";
 import { amountOf, milli, podRequests, specOf, units } from "../pod/pod-spec.ts";
 
 export interface PodSizes {
-  /** The value of `spec.resources`. */
+  /** `pod` is the value of `spec.resources`. */
   readonly pod?: ResourceRequirements | undefined;
   /** `containers` holds the sizes of init and app containers by name. */
   readonly containers: Readonly<Record<string, ResourceRequirements>>;
@@ -18,11 +18,14 @@ export interface PodSizes {
 
 export interface ContainerSize {
   readonly own: ResourceRequirements;
-  /** Pod-level limits. They are the container's limits where it has none. */
+  /** The pod-level limits are the container's limits where it has none. */
   readonly podLimits?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Annotation of sandboxes (`PodSizes`) and containers (`ContainerSize`) in the runtime: JSON of their first size. */
+/**
+ * This annotation of sandboxes (`PodSizes`) and containers (`ContainerSize`) in the runtime has their first size as
+ * JSON.
+ */
 export const sizeAnnotation = "kubun.dev/size";
 
 export function sizesOf(pod: Pod): PodSizes {
@@ -43,7 +46,7 @@ export function containerSizeOf(pod: Pod, { resources }: Container): ContainerSi
   return { own: resources ?? {}, ...(podLimits ? { podLimits } : {}) };
 }
 
-/** Request and limit of `cpu` in thousandths, or of `memory` in bytes. 0 means that there is none. */
+/** Returns the request and limit of `cpu` in thousandths, or of `memory` in bytes. 0 means that there is none. */
 export function amountsOf({ own, podLimits }: ContainerSize, resource: "cpu" | "memory") {
   const parse = resource === "cpu" ? milli : units;
   const limit = parse(own.limits?.[resource]);
@@ -75,7 +78,7 @@ export const hasPodLevelLimits = (pod: Pod): boolean =>
   hasPodLevelResources(specOf(pod)) && Object.keys(specOf(pod).resources?.limits ?? {}).length > 0;
 
 const cpuPeriodUs = 100_000;
-/** The bounds of the kernel. */
+/** The kernel sets these bounds. */
 const sharesMin = 2;
 const sharesMax = 262_144;
 const quotaUsMin = 1000;

@@ -1,13 +1,11 @@
-/**
- * Finds the pod and the container instance of a request to the kubelet. Errors are worded as upstream words them. Pure.
- */
+/** Finds the pod and the container instance of a request to the kubelet. Errors are worded as upstream words them. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
 import { instancesOf, reportedStatus } from "../pod/plan.ts";
 import { findContainer, specOf } from "../pod/pod-spec.ts";
 import { RequestError } from "./request-error.ts";
 
-/** Without a uid, the pod of this name that there is now. */
+/** Without a uid, it finds the pod of this name that there is now. */
 export function findPod(
   pods: Iterable<Pod>,
   of: { readonly namespace: string; readonly pod: string; readonly uid?: string | undefined },
@@ -19,7 +17,7 @@ export function findPod(
   throw new RequestError(404, `pod ${JSON.stringify(of.pod)} not found in namespace ${JSON.stringify(of.namespace)}`);
 }
 
-/** The instance whose log is read: the latest, or the one before it. */
+/** Returns the instance whose log is read: the latest, or the one before it. */
 export function findLogged(
   pod: Pod,
   containers: readonly ContainerStatus[],
@@ -54,7 +52,7 @@ const waitingTexts: Readonly<Record<string, string>> = {
   ImagePullBackOff: "trying and failing to pull image",
 };
 
-/** The instance for exec and attach. Without a name, that of the first container. */
+/** Returns the instance for exec and attach. Without a name, that of the first container. */
 export function findRunning(
   pod: Pod,
   containers: readonly ContainerStatus[],

@@ -29,13 +29,13 @@ export interface KubeletServerOptions extends KubeletTls {
   readonly port: number;
 }
 
-/** PEM. There are two authorities of a kind while one replaces the other. */
+/** All fields are in PEM. There are two authorities of a kind while one replaces the other. */
 export interface KubeletTls {
   readonly certificate: string;
   readonly key: string;
   /** These authorities sign only certificates of API servers and of kubelets, which are no clients. */
   readonly apiServerCa: string;
-  /** The authorities of all other clients. */
+  /** `clientCa` has the authorities of all other clients. */
   readonly clientCa: string;
 }
 
@@ -46,7 +46,7 @@ export interface KubeletServer {
   close(): Promise<void>;
 }
 
-/** The API for the owner of one connection. */
+/** `KubeletClient` is the API for the owner of one connection. */
 interface KubeletClient {
   handle(request: Request): Promise<Response>;
   upgrade(request: Request): Promise<Response | Session>;
@@ -63,7 +63,7 @@ export async function serveKubelet(options: KubeletServerOptions): Promise<Kubel
   });
   let { apiServerCa } = options;
   const peers = new WeakMap<Duplex, { readonly peer: Peer }>();
-  /** Call it for each request. */
+  /** Call `clientOf` for each request. */
   const clientOf = (socket: Duplex): KubeletClient => {
     connections.requested(socket);
     let known = peers.get(socket);
@@ -189,7 +189,7 @@ const badRequest = (): Response => new Response("400 Bad Request\n", { status: 4
 
 interface UpgradedConnection {
   readonly socket: Duplex;
-  /** Bytes that came with the headers. */
+  /** `head` has the bytes that came with the headers. */
   readonly head: Buffer;
 }
 

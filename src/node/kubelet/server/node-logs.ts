@@ -4,7 +4,7 @@ import { RequestError } from "./request-error.ts";
 
 const root = "/var/log";
 
-/** `path`: what comes after `/logs/`, as in the URL. */
+/** `path` is what comes after `/logs/`, as in the URL. */
 export async function nodeLog(host: KubeletHost, path: string): Promise<Response> {
   const relative = decode(path);
   const found = await host.open(root, relative);
@@ -34,7 +34,7 @@ const safe = { "X-Content-Type-Options": "nosniff" };
 const html = (text: string): Response =>
   new Response(text, { headers: { "Content-Type": "text/html; charset=utf-8", ...safe } });
 
-/** Relative, so that it also holds behind the API server's proxy. */
+/** The location is relative, so that it also holds behind the API server's proxy. */
 export const redirect = (location: string): Response =>
   new Response(null, { status: 301, headers: { Location: location } });
 
@@ -46,7 +46,7 @@ const entities: Readonly<Record<string, string>> = {
   "'": "&#39;",
 };
 
-/** `./` before a name with a colon: otherwise it would be a URL of its own. */
+/** A name with a colon gets `./` in front, because it would otherwise be a URL of its own. */
 function listOf(names: readonly string[]): string {
   const lines = names.map((name) => {
     const url = encodeURIComponent(name).replace(/%2F$/, "/");

@@ -92,7 +92,7 @@ export class PodsApi {
   }
 }
 
-/** The former conditions of the kubelet. Their times must stay while the API has none. */
+/** Returns the former conditions of the kubelet. Their times must stay while the API has none. */
 const ownOf = (old: Pod, status: PodStatus): PodStatus => ({
   ...status,
   conditions: old.status!.conditions!.filter(({ type }) => status.conditions?.some((each) => each.type === type)),

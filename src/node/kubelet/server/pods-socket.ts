@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Logger } from "#lib/base/index.ts";
 import { listenGrpc, type Method } from "#lib/grpc/index.ts";
 
-/** `root`: the directory of drivers. A node without this socket still runs pods, so a failure is only logged. */
+/** `root` is the directory of drivers. A node without this socket still runs pods, so a failure is only logged. */
 export function servePodsApi(root: string, methods: ReadonlyMap<string, Method>, log: Logger): () => Promise<void> {
   const path = join(folderOf(root), "pods-api.sock");
   try {

@@ -1,6 +1,6 @@
 /**
- * Port forwarding over a WebSocket without SPDY, as the client for Python speaks it. The query names the ports. The first
- * byte of a message is its channel: `2 × index` for the data of a port, `2 × index + 1` for its errors.
+ * Forwards ports over a WebSocket without SPDY, as the client for Python speaks it. The query names the ports. The
+ * first byte of a message is its channel: `2 × index` for the data of a port, `2 × index + 1` for its errors.
  */
 import type { ByteStream } from "#lib/base/index.ts";
 import type { WebSocketConnection } from "#lib/websocket/index.ts";

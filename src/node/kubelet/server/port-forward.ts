@@ -7,7 +7,7 @@ import { SpdyConnection, type SpdyStream } from "#lib/spdy/index.ts";
 import { portChannelProtocols, portChannelsMax, servePortChannels } from "./port-forward-channels.ts";
 import { inBase64 } from "./websocket-client.ts";
 
-/** KEP-4006: SPDY/3.1 frames in binary WebSocket messages. */
+/** This protocol carries SPDY/3.1 frames in binary WebSocket messages (KEP-4006). */
 const tunnelProtocol = "SPDY/3.1+portforward.k8s.io";
 const spdyProtocol = "portforward.k8s.io";
 
@@ -134,7 +134,7 @@ async function copyToStream(source: ReadableStream<Uint8Array>, stream: SpdyStre
   }
 }
 
-/** The messages of a WebSocket as one stream of bytes. */
+/** Returns the messages of a WebSocket as one stream of bytes. */
 function tunnelOf(socket: WebSocketConnection): ByteStream {
   const iterator = socket.messages()[Symbol.asyncIterator]();
   return {

@@ -5,7 +5,7 @@
 import type { World } from "#lib/base/index.ts";
 import type { ProcessSession } from "#node/runtime/index.ts";
 
-/** The client of a session, after the handshake. */
+/** `RemoteCommandClient` is the client of a session, after the handshake. */
 export interface RemoteCommandClient {
   /** Passes on the client's input. Resolves when the client is gone. */
   receive(input: RemoteCommandInput): Promise<void>;
@@ -27,7 +27,7 @@ export interface RemoteCommandStreams {
   readonly tty: boolean;
 }
 
-/** A metav1.Status, as the error channel carries it. */
+/** `RemoteCommandStatus` is a metav1.Status, as the error channel carries it. */
 export interface RemoteCommandStatus {
   readonly metadata: Record<string, never>;
   readonly status: "Success" | "Failure";

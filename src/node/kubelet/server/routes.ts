@@ -27,9 +27,9 @@ import { runningPods } from "./running-pods.ts";
 import { acceptSession, type Session, type SessionOptions, type Transport, transportOf } from "./session.ts";
 
 export interface KubeletApi {
-  /** `peer`: the owner of the connection's client certificate. */
+  /** `peer` is the owner of the connection's client certificate. */
   handle(request: Request, peer: Peer): Promise<Response>;
-  /** A request with an Upgrade header. A refusal is an ordinary response. */
+  /** Handles a request with an Upgrade header. A refusal is an ordinary response. */
   upgrade(request: Request, peer: Peer): Promise<Response | Session>;
 }
 
@@ -42,7 +42,7 @@ export interface KubeletApiOptions {
   readonly pods: () => Iterable<Pod>;
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: Pick<LocalVolumes, "copy" | "remove">;
-  /** A file of an image that other nodes may copy. */
+  /** Returns a file of an image that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly reports: Reports;
   readonly check: ((query: URLSearchParams) => Promise<object>) | undefined;
@@ -121,7 +121,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     return blob ? new Response(blob.stream(), { headers: { "Content-Length": String(blob.size) } }) : notFound();
   });
   for (const kind of ["localVolumes", "localSnapshots"] as const) {
-    // The query names the source. 202: the copy is under way, and the caller asks again.
+    // The query names the source. The status 202 means that the copy is under way, and the caller asks again.
     app.put(`/${kind}/:handle`, needs(["proxy"]), async (c) => {
       const { kind: sourceKind, handle = "", sizeBytes = "0" } = c.req.query();
       const copy = { from: { kind: sourceKind as LocalKind, handle }, sizeBytes: Number(sizeBytes) };

@@ -6,7 +6,7 @@ import { RequestError } from "./request-error.ts";
 
 export type Transport = "websocket" | "spdy";
 
-/** An accepted upgrade: the listener answers 101 with `headers`, and hands over the byte stream. */
+/** A session is an accepted upgrade: the listener answers 101 with `headers`, and hands over the byte stream. */
 export interface Session {
   readonly headers: Headers;
   /** Resolves when the session is over; never rejects. */
@@ -14,7 +14,9 @@ export interface Session {
 }
 
 export interface SessionOptions {
-  /** Supported subprotocols, the preferred ones first. The empty text is for clients that name none. */
+  /**
+   * `protocols` has the supported subprotocols, the preferred ones first. The empty text is for clients that name none.
+   */
   readonly protocols: Readonly<Record<Transport, readonly string[]>>;
   readonly serve: (stream: ByteStream, protocol: string) => Promise<void>;
 }

@@ -84,7 +84,7 @@ async function readResize(stream: SpdyStream | undefined, input: RemoteCommandIn
   if (!stream) return;
   try {
     for await (const chunk of stream.readable) {
-      // One JSON object per line. Only the last size counts.
+      // Each line is a JSON object. Only the last size counts.
       const last = new TextDecoder().decode(chunk).trim().split("\n").at(-1) ?? "";
       const size = parseSize(new TextEncoder().encode(last));
       if (size) input.resize(size);

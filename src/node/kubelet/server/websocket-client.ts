@@ -80,7 +80,7 @@ export function sendOnChannel(socket: WebSocketConnection, channel: number, byte
   return socket.send(message);
 }
 
-/** `{"Width":80,"Height":24}`; anything else is ignored. */
+/** Parses `{"Width":80,"Height":24}`, and ignores anything else. */
 export function parseSize(bytes: Uint8Array): { readonly columns: number; readonly rows: number } | undefined {
   try {
     const { Width: columns, Height: rows } = JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>;

@@ -5,7 +5,7 @@ import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
 import { shutdownFailure, shutdownGroups, type ShutdownPeriod, totalMs } from "./plan.ts";
 
-/** What announces and delays the shutdown of the machine. `logind.ts` is the real one. */
+/** A `ShutdownSource` announces and delays the shutdown of the machine. `logind.ts` is the real one. */
 export interface ShutdownSource {
   /**
    * Makes every later shutdown wait for `release`. `onChange(false)` means that a shutdown was called off. Resolves

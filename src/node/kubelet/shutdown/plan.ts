@@ -3,7 +3,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { Refusal } from "../pod/supported-fields.ts";
 
-/** The time for the pods from this priority up to the next one of the list. */
+/** `ShutdownPeriod` is the time for the pods from this priority up to the next one of the list. */
 export interface ShutdownPeriod {
   readonly priority: number;
   readonly periodMs: number;
@@ -24,8 +24,8 @@ export const isEndedByShutdown = ({ status }: Pod): boolean =>
   status?.reason === shutdownFailure.reason || status?.reason === shutdownRefusal.reason;
 
 /**
- * The groups that have pods, lowest priority first. Pods below the lowest priority belong to its group. All periods
- * shrink alike if together they are longer than `availableMs`.
+ * Returns the groups that have pods, lowest priority first. Pods below the lowest priority belong to its group. All
+ * periods shrink alike if together they are longer than `availableMs`.
  */
 export function shutdownGroups<T extends { readonly pod: Pod }>(
   periods: readonly ShutdownPeriod[],

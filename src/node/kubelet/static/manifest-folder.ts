@@ -12,7 +12,7 @@ export interface ManifestFolderOptions {
   readonly events: KubeletEvents;
   readonly nodeName: string;
   readonly directory: string;
-  /** All pods of the folder by `namespace/name`, after each reading. */
+  /** `onRead` gets all pods of the folder by `namespace/name`, after each reading. */
   readonly onRead: (pods: ReadonlyMap<string, Pod>) => void;
 }
 
@@ -52,7 +52,7 @@ export class ManifestFolder {
     for (const cancel of this.#cancels) cancel();
   }
 
-  /** One reading at a time, and one more after it if something has changed meanwhile. */
+  /** Readings do not overlap. One more follows if something has changed meanwhile. */
   #queue(): Promise<void> {
     if (this.#isQueued) return this.#reading;
     this.#isQueued = true;

@@ -50,7 +50,7 @@ export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
   return pod;
 }
 
-/** 32 hexadecimal digits. Only administrators write manifests, so the hash need not resist an attack. */
+/** The hash has 32 hexadecimal digits. Only administrators write manifests, so the hash need not resist an attack. */
 const hashOf = (text: string): string =>
   [..."0123"]
     .map((seed) =>
@@ -77,7 +77,7 @@ function needOfApi(pod: Pod): string | undefined {
   return other && `the volume ${other.name}`;
 }
 
-/** The Node owns it, so it is deleted with the Node. */
+/** The Node owns the mirror pod, which is therefore deleted with the Node. */
 export function mirrorPodOf({ metadata, spec }: Pod, node: Node): Pod {
   const { name, namespace, labels, uid = "" } = metadata;
   const owner = {

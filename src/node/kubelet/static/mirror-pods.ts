@@ -13,7 +13,7 @@ import { mirrorPodOf } from "./manifest.ts";
 export interface MirrorPodsOptions {
   readonly world: World;
   readonly client: Client;
-  /** The pods of this node. */
+  /** `pods` has the pods of this node. */
   readonly pods: Informer<Pod>;
   readonly statuses: StatusWriter;
   readonly staticPods: () => readonly Pod[];
@@ -33,7 +33,7 @@ export class MirrorPods {
     this.#options = options;
   }
 
-  /** The current mirror pod of a static pod. */
+  /** Returns the current mirror pod of a static pod. */
   of(pod: Pod): Pod | undefined {
     const mirror = this.#options.pods.get(keyOf(pod));
     if (mirror?.metadata.annotations?.[mirrorAnnotation] !== pod.metadata.uid) return undefined;
@@ -49,7 +49,7 @@ export class MirrorPods {
     this.#options.statuses.set(mirror, { ...status, startTime, observedGeneration: mirror.metadata.generation });
   }
 
-  /** Call this when a static pod or a mirror pod has changed. */
+  /** Call `sync` when a static pod or a mirror pod has changed. */
   sync(): void {
     const { client, pods, staticPods } = this.#options;
     const node = this.#options.node();
@@ -73,7 +73,10 @@ export class MirrorPods {
     for (const cancel of this.#busy.values()) cancel();
   }
 
-  /** One request for a pod in `retryMs`, also against a client that deletes its mirror pod again and again. */
+  /**
+   * Sends at most one request for a pod in `retryMs`, also against a client that deletes its mirror pod again and
+   * again.
+   */
   #request(pod: Pod, send: () => Promise<unknown>): void {
     const { world } = this.#options;
     const id = pod.metadata.uid!;

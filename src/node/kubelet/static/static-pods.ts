@@ -22,7 +22,7 @@ export interface StaticPodsOptions extends Omit<ManifestFolderOptions, "onRead">
 export class StaticPods {
   readonly #options: StaticPodsOptions;
   readonly #folder: ManifestFolder;
-  /** By `namespace/name`, as the files have them. */
+  /** `#wanted` has the pods as the files have them, by `namespace/name`. */
   #wanted: ReadonlyMap<string, Pod> = new Map();
   /** `#running` holds, by uid, the pods that have a worker, with their status. */
   readonly #running = new Map<string, Pod>();

@@ -1,6 +1,6 @@
 /**
- * `/metrics/cadvisor`: the series that dashboards and alerts for Kubernetes read, under the names and labels that
- * cAdvisor gives them. Pure.
+ * `/metrics/cadvisor` has the series that dashboards and alerts for Kubernetes read, under the names and labels that
+ * cAdvisor gives them.
  */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { CgroupResources, DiskUsage, NetworkUsage, ResourceUsage } from "#node/runtime/index.ts";

@@ -7,14 +7,17 @@ export interface MachineUsage {
   readonly bootedAtMs: number;
   readonly cpu: { readonly totalNs: number; readonly userNs: number; readonly systemNs: number };
   readonly memory: MachineMemory;
-  /** The file system that holds the kubelet's directory. */
+  /** `disk` is the file system that holds the kubelet's directory. */
   readonly disk: FileSystemUsage;
-  /** Network devices of the machine; those of pods are left out. The one with the default route comes first. */
+  /**
+   * `networks` has the network devices of the machine; those of pods are left out. The one with the default route comes
+   * first.
+   */
   readonly networks: readonly NetworkUsage[];
   readonly threads: number;
-  /** This program. */
+  /** `process` is the usage of this program. */
   readonly process: ProcessUsage;
-  /** `8:0` → `/dev/sda` */
+  /** `diskNames` maps a number such as `8:0` to a name such as `/dev/sda`. */
   readonly diskNames: ReadonlyMap<string, string>;
 }
 
@@ -39,7 +42,7 @@ export interface FileSystemUsage {
   readonly inodesFree: number;
 }
 
-/** The files of `/proc` that are read, by the names of the properties below. */
+/** `machineFiles` has the files of `/proc` that are read, by the names of the properties below. */
 export const machineFiles = {
   stat: "/proc/stat",
   memory: "/proc/meminfo",

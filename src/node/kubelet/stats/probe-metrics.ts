@@ -17,7 +17,7 @@ const types: Readonly<Record<ProbeKind, string>> = {
 };
 
 export class ProbeCounts {
-  /** By uid of the pod, then by the labels that do not name it. */
+  /** The outer key is the uid of the pod. The inner key has the labels that do not name the pod. */
   readonly #counts = new Map<string, Map<string, number>>();
 
   add({ podUid, container, kind, ok }: ProbeRun): void {

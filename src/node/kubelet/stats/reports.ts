@@ -13,7 +13,7 @@ import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
 
 export interface Reports {
-  /** Each in Prometheus' text format. */
+  /** Each report is in Prometheus' text format. */
   readonly metrics: Readonly<Record<"kubelet" | "cadvisor" | "probes" | "resource", () => Promise<string>>>;
   summary(options: { readonly onlyCpuAndMemory: boolean }): Promise<object>;
   readonly history: Pick<UsageHistory, "since">;

@@ -25,9 +25,9 @@ export interface PodSample {
   readonly claims: readonly ClaimSample[];
 }
 
-/** A persistent volume of the pod. */
+/** `ClaimSample` is a persistent volume of the pod. */
 export interface ClaimSample {
-  /** Name of the volume in the pod. */
+  /** `volume` is the name of the volume in the pod. */
   readonly volume: string;
   readonly claim: string;
   readonly usage: FileSystemUsage;
@@ -52,7 +52,7 @@ export interface SamplerOptions {
 
 export interface Sampler {
   current(): Promise<NodeSample>;
-  /** The sample before the current one, for averages. */
+  /** `previous` is the sample before the current one, for averages. */
   readonly previous: NodeSample | undefined;
 }
 

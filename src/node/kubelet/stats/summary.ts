@@ -9,7 +9,7 @@ export interface SummaryInput {
   readonly sample: NodeSample;
   /** Averages need the previous sample. */
   readonly previous: NodeSample | undefined;
-  /** All images together. */
+  /** `imageBytes` is the size of all images together. */
   readonly imageBytes: number;
   readonly pidsMax: number;
   readonly onlyCpuAndMemory: boolean;

@@ -39,7 +39,9 @@ export class TerminationCounts {
   }
 }
 
-/** The older end of a container first. A container that waits for its restart shows its end only in `lastState`. */
+/**
+ * The older end of a container comes first. A container that waits for its restart shows its end only in `lastState`.
+ */
 function endsOf(status: PodStatus) {
   return Object.entries(types).flatMap(([field, type]) =>
     (status[field as keyof typeof types] ?? []).flatMap(({ name, state, lastState }) =>

@@ -3,11 +3,13 @@ import { keyOf } from "#api/index.ts";
 import { sum } from "./resource-metrics.ts";
 import type { NodeSample } from "./sampler.ts";
 
-/** Time in ms since 1970; cores, averaged since the point before; bytes of the working set. */
+/**
+ * A point has the time in ms since 1970, the cores averaged since the point before, and the bytes of the working set.
+ */
 type Point = readonly [number, number, number];
 
 interface Series {
-  /** The three numbers of each point, one after the other. */
+  /** `numbers` has the three numbers of each point, one after the other. */
   readonly numbers: number[];
   /** Tells a new pod from an earlier one of the same name. */
   uid: string | undefined;
@@ -22,7 +24,7 @@ const seriesMax = 1_000;
 const nodeKey = "";
 
 export class UsageHistory {
-  /** By `namespace/name`, the one that was sampled last at the end. */
+  /** The key is `namespace/name`. The series that was sampled last is at the end. */
   readonly #series = new Map<string, Series>();
 
   add({ usage, pods }: NodeSample): void {
@@ -37,7 +39,7 @@ export class UsageHistory {
     }
   }
 
-  /** The body of `/stats/history`. */
+  /** Returns the body of `/stats/history`. */
   since(sinceMs: number): {
     readonly node: readonly Point[];
     readonly pods: Readonly<Record<string, readonly Point[]>>;

@@ -14,7 +14,7 @@ export interface LocalVolumesOptions {
   readonly world: World;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
-  /** The kubelet's. */
+  /** `directory` is the kubelet's directory. */
   readonly directory: string;
 }
 

@@ -1,7 +1,7 @@
 /** From the `mountOptions` of a volume to the arguments of mount(2), as mount(8) does it. Pure. */
 import { MS } from "#lib/linux/index.ts";
 
-/** Options that are flags of mount(2): the bit, and whether the option sets or clears it. */
+/** `flagOptions` has the options that are flags of mount(2): the bit, and whether the option sets or clears it. */
 const flagOptions: ReadonlyMap<string, readonly [number, boolean]> = new Map(
   (
     [
@@ -21,10 +21,10 @@ const flagOptions: ReadonlyMap<string, readonly [number, boolean]> = new Map(
   ]),
 );
 
-/** These are for the program `mount`; the kernel refuses them. */
+/** These options are for the program `mount`; the kernel refuses them. */
 const programOption = /^(defaults|auto|noauto|nofail|_netdev|bg|fg|retry=.*|x-.*|)$/;
 
-/** `own`: the options that the file system reads. */
+/** `own` has the options that the file system reads. */
 export function parseMountOptions(options: readonly string[]): {
   readonly flags: number;
   readonly own: readonly string[];

@@ -3,14 +3,14 @@ import { parseMountOptions } from "./mount-options.ts";
 
 export interface NfsMount {
   readonly flags: number;
-  /** The options of one try each, the preferred protocol version first. */
+  /** `tries` has the options of one try each, the preferred protocol version first. */
   readonly tries: readonly string[];
 }
 
 const versionOption = /^(?:(?:nfs)?vers=|v(?=\d))(.*)$/;
 const minorVersions = ["4.2", "4.1", "4.0"];
 
-/** `address`: IP address of the server. */
+/** `address` is the IP address of the server. */
 export function planNfsMount(options: readonly string[], address: string): NfsMount {
   const { flags, own } = parseMountOptions(options);
   const wanted = own.flatMap((each) => versionOption.exec(each)?.[1] ?? []).at(-1);

@@ -7,7 +7,7 @@ export interface PodMountsOptions {
   readonly podDirectory: (podUid: string) => string;
 }
 
-/** `type`: as in upstream's folders, such as `nfs`. */
+/** `type` is named as in upstream's folders, such as `nfs`. */
 export function createPodMounts({ host, podDirectory }: PodMountsOptions, type: string) {
   const directoryOf = (podUid: string) => `${podDirectory(podUid)}/volumes/kubernetes.io~${type}`;
   return {

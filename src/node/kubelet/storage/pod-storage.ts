@@ -19,7 +19,7 @@ export interface PodStorageOptions {
   readonly events: KubeletEvents;
   readonly references: ReferenceCache;
   readonly plugins: readonly VolumePlugin[];
-  /** All pods of the node. */
+  /** `pods` has all pods of the node. */
   readonly pods: () => Iterable<Pod>;
 }
 
@@ -29,7 +29,7 @@ export const isPluginVolume = ({ persistentVolumeClaim, ephemeral, csi, nfs }: V
 interface Entry {
   ready: ReadyVolume;
   readonly persistent: PersistentVolume | undefined;
-  /** The capacity that this node knows the volume with. */
+  /** `sizeBytes` is the capacity that this node knows the volume with. */
   sizeBytes: number;
   /** At most one measurement is under way, however long the volume hangs. */
   measured?: { readonly usage: Promise<FileSystemUsage | undefined>; validUntilMs: number };

@@ -16,7 +16,7 @@ export interface StorageHost {
   shareMounts(path: string): Promise<void>;
   /** Does nothing if `target` is a mount point. Rejects when the server does not answer in time. */
   mountNfs(share: NfsShare, target: string, signal: AbortSignal): Promise<void>;
-  /** Follows links. False for a missing path. */
+  /** Follows links. Returns false for a missing path. */
   isBlockDevice(path: string): Promise<boolean>;
   /** Does nothing if `target` is a mount point. Never formats a device that has a signature of any kind. */
   mountDisk(disk: Disk, target: string, signal: AbortSignal): Promise<void>;
@@ -28,7 +28,10 @@ export interface StorageHost {
   checkServer(path: string): Promise<void>;
   /** Creates the directory of a local volume if it is missing, and sets its limit. */
   prepareLocal(path: string, sizeBytes: number): Promise<LocalState>;
-  /** `to` appears when the copy is complete and on disk. `sizeBytes` 0: no limit. Nothing else may write to `to`. */
+  /**
+   * `to` appears when the copy is complete and on disk. A `sizeBytes` of 0 means no limit. Nothing else may write to
+   * `to`.
+   */
   copyLocal(copy: LocalCopyPaths, signal: AbortSignal): Promise<void>;
   /** Removes a volume, or an incomplete copy. Does nothing for a missing path. */
   removeLocal(path: string): Promise<void>;
@@ -53,7 +56,7 @@ export interface Disk {
 
 export interface LocalState {
   readonly isNew: boolean;
-  /** `unlimited` says why the size is not enforced. Absent if it is. */
+  /** `unlimited` says why the size is not enforced. It is absent if the size is enforced. */
   readonly unlimited?: string;
 }
 

@@ -8,14 +8,14 @@ export interface VolumePlugin {
    * of kubelet or machine, and at `refreshAtMs`.
    */
   setUp(request: VolumeRequest): Promise<ReadyVolume> | undefined;
-  /** Undoes all `setUp` for the pod, also those that failed or that an earlier kubelet made. Idempotent. */
+  /** Undoes all `setUp` for the pod, also those that failed or that an earlier kubelet made. The call is idempotent. */
   tearDown?(podUid: string): Promise<void>;
 }
 
 export interface VolumeRequest {
   readonly pod: Pod;
   readonly volume: Volume;
-  /** `persistent` is what the claim of the volume is bound to. Undefined for an inline volume. */
+  /** `persistent` is what the claim of the volume is bound to. It is undefined for an inline volume. */
   readonly persistent: PersistentVolume | undefined;
   /** The pod wants to read only. */
   readonly readOnly: boolean;
@@ -24,7 +24,7 @@ export interface VolumeRequest {
 }
 
 export interface ReadyVolume {
-  /** A directory; with `volumeMode: Block` a device. */
+  /** `path` is a directory, or a device with `volumeMode: Block`. */
   readonly path: string;
   readonly readOnly: boolean;
   /** The kubelet gives the files to the pod's `fsGroup`. */
@@ -33,8 +33,8 @@ export interface ReadyVolume {
   /** Resolves with undefined if the volume does not report its usage. */
   usage(): Promise<FileSystemUsage | undefined>;
   /**
-   * The node's part of an expansion to the capacity of `volume`. Idempotent. `isWithdrawn`: the claim now asks for less,
-   * so each definite failure is an InfeasibleError.
+   * Does the node's part of an expansion to the capacity of `volume`. The call is idempotent. With `isWithdrawn`, the
+   * claim now asks for less, so each definite failure is an InfeasibleError.
    */
   expand?(volume: PersistentVolume, of: { readonly isWithdrawn: boolean }): Promise<void>;
 }

@@ -26,7 +26,7 @@ export interface Credential {
   readonly chain: string;
 }
 
-/** The state of one projection. During a renewal it has the old credential and a request. */
+/** A slot is the state of one projection. During a renewal it has the old credential and a request. */
 interface Slot {
   credential?: Credential;
   request?: { readonly key: string; readonly objectKey: string };

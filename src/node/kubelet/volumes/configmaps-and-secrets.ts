@@ -61,13 +61,16 @@ export interface ReferenceCache {
 
 interface WatchedObject {
   readonly informer: RunningInformer<KubeObject>;
-  /** Uids of the pods that refer to it. */
+  /** `pods` has the uids of the pods that refer to it. */
   readonly pods: Set<string>;
 }
 
 const syncTimeoutMs = 10_000;
 
-/** One watch per object, shared by pods: the API server lets a node read only the objects that its pods refer to. */
+/**
+ * Pods share one watch for each object, because the API server lets a node read only the objects that its pods refer
+ * to.
+ */
 export function createReferenceCache(options: {
   readonly world: World;
   readonly client: Client;

@@ -63,7 +63,7 @@ export function imageMountOf({ mount, source }: ImageVolumeMount, env: readonly 
 
 const containerPathOf = ({ mountPath }: VolumeMount): string => resolve("/", mountPath);
 
-/** The container's other mounts below `outer`, relative to it. */
+/** Returns the container's other mounts below `outer`, relative to it. */
 function nestedPaths({ volumeMounts = [] }: Container, outer: VolumeMount): readonly string[] {
   const prefix = `${containerPathOf(outer)}/`;
   return volumeMounts

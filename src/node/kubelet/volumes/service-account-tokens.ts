@@ -79,7 +79,7 @@ interface TokenWish {
   readonly expirationSeconds?: number | undefined;
 }
 
-/** A token of the pod's ServiceAccount that ends with the pod. */
+/** Returns a token of the pod's ServiceAccount that ends with the pod. */
 export async function requestToken(
   client: Client,
   pod: Pod,

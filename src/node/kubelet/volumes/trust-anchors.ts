@@ -3,7 +3,7 @@ import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } f
 import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
 import type { ClusterTrustBundleProjection } from "#api/types/core.v1.ts";
 
-/** PEM with each anchor once. Throws if no bundle matches and the projection is not optional. */
+/** Returns PEM with each anchor once. Throws if no bundle matches and the projection is not optional. */
 export function trustAnchors(projection: ClusterTrustBundleProjection, all: Iterable<ClusterTrustBundle>): string {
   const { name, signerName, labelSelector, optional } = projection;
   const selector = selectorFromLabelSelector(labelSelector);

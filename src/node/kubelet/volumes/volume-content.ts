@@ -19,7 +19,7 @@ export interface VolumeContentInput {
   readonly pod: Pod;
   readonly references: References;
   readonly facts: DownwardFacts;
-  /** The pod's service account tokens, by `tokenKey`. */
+  /** `tokens` has the pod's service account tokens, by `tokenKey`. */
   readonly tokens: ReadonlyMap<string, string>;
   readonly certificates: Pick<CertificateSources, "credentialOf" | "trustBundles">;
 }
@@ -112,7 +112,7 @@ function projected(
   return finish(lastWins(files), ownerUid);
 }
 
-/** The uid of all containers, if it is the same for all. */
+/** Returns the uid of all containers, if it is the same for all. */
 function sharedUser(pod: Pod): number | undefined {
   const users = containersOf(pod)
     .filter(({ role }) => role !== "ephemeral")

@@ -24,7 +24,7 @@ export interface VolumeManager {
    * next renewal (tokens and certificates expire). Rejects with a VolumeError.
    */
   setUp(pod: Pod, facts: DownwardFacts, signal: AbortSignal): Promise<{ readonly refreshAtMs: number | undefined }>;
-  /** Unmounts and removes the volumes and their content. Idempotent. */
+  /** Unmounts and removes the volumes and their content. The call is idempotent. */
   tearDown(podUid: string): Promise<void>;
   emptyDirsOnDisk(pod: Pod): readonly { readonly name: string; readonly path: string }[];
   mountsOf(
@@ -139,7 +139,7 @@ function tmpfsBytes(pod: Pod, sizeLimit: string | undefined): number {
   return limits.length === 0 ? 0 : Math.min(...limits);
 }
 
-/** Names of upstream's volume plugins, so that paths on disk are as in upstream. */
+/** Returns the names of upstream's volume plugins, so that paths on disk are as in upstream. */
 function pluginOf(volume: Volume): string {
   if (volume.emptyDir) return "empty-dir";
   if (volume.configMap) return "configmap";

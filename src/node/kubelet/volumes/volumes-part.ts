@@ -16,7 +16,7 @@ import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
 export interface VolumesPart extends Disposable {
   readonly volumes: VolumeManager;
   readonly devices: PreparedClaims;
-  /** It has the ConfigMaps and Secrets that pods refer to. */
+  /** `references` has the ConfigMaps and Secrets that pods refer to. */
   readonly references: ReferenceCache;
   readonly localVolumes: LocalVolumes;
   readonly measureClaims: PodStorage["measure"];
@@ -26,7 +26,7 @@ export interface VolumesPart extends Disposable {
   onChange(listener: (podUid: string | undefined) => void): void;
   /** Reads what an earlier kubelet has recorded on the disk. */
   load(): Promise<void>;
-  /** The registration of a CSI driver changes the Node, so that must exist. */
+  /** The registration of a CSI driver changes the Node, so the Node must exist. */
   startDrivers(): Promise<void>;
 }
 

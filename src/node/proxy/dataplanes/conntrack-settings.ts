@@ -11,7 +11,7 @@ const minimums = {
   nf_conntrack_tcp_be_liberal: 1,
 } as const;
 
-/** `mark`: a file with the value that the setting had. */
+/** `mark` is a file with the value that the setting had. */
 const settingsOf = (directory: string) =>
   Object.entries(minimums).map(([name, minimum]) => ({
     setting: `net/netfilter/${name}`,

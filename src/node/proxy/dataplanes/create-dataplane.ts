@@ -15,16 +15,25 @@ export interface DataplaneOptions {
    * missing.
    */
   readonly mode: ProxyMode;
-  /** Pod CIDR of the cluster, e.g. `10.42.0.0/16`. With two IP families, both CIDRs are lists with a comma. */
+  /**
+   * `clusterCidr` is the pod CIDR of the cluster, e.g. `10.42.0.0/16`. With two IP families, both CIDRs are lists with
+   * a comma.
+   */
   readonly clusterCidr: string;
   readonly serviceCidr: string;
-  /** Name of the nf_tables table. One agent of a host owns the data plane, so only tests use another name. */
+  /**
+   * `table` is the name of the nf_tables table. One agent of a host owns the data plane, so only tests use another
+   * name.
+   */
   readonly table?: string;
-  /** Packet mark bit for translated packets. No other program on this host may use it. */
+  /** `markBit` is the packet mark bit for translated packets. No other program on this host may use it. */
   readonly markBit?: number;
 }
 
-/** One for each IP family, all of one kind. Rejects with the reason when the requested mode cannot work. */
+/**
+ * Creates one dataplane for each IP family, all of one kind. Rejects with the reason when the requested mode cannot
+ * work.
+ */
 export async function createDataplanes(options: DataplaneOptions): Promise<readonly Dataplane[]> {
   const { world, table = "kubun-services", markBit = 0x4000 } = options;
   const log = world.log.with({ component: "proxy" });

@@ -39,7 +39,7 @@ export function prepareHost({ family, clusterCidr, serviceCidr }: HostOptions): 
   });
 }
 
-/** `hadRules`: if kubun's rules existed, kubun has also changed the setting. */
+/** `hadRules` says that kubun's rules existed. Then kubun has also changed the setting. */
 export function restoreHost({ family, serviceCidr }: HostOptions, hadRules: boolean): void {
   if (family === "IPv4" && hadRules) writeSysctl(localnetSysctl, "0");
   using route = new RouteSocket();
@@ -49,7 +49,7 @@ export function restoreHost({ family, serviceCidr }: HostOptions, hadRules: bool
   else route.deleteRoute({ destination: formatCidr(serviceCidr), interfaceIndex: device.index });
 }
 
-/** A veth pair whose other end stays down. Every kernel that runs pods has this kind of device. */
+/** Adds a veth pair whose other end stays down. Every kernel that runs pods has this kind of device. */
 function addUnusedDevice(route: RouteSocket, name: string): void {
   const mac = (last: number) => Uint8Array.of(0x0a, 0x73, 0, 0, 0, last);
   // A device with a small MTU would limit the segments of every connection that is opened through its route.

@@ -113,7 +113,7 @@ export class IptablesDataplane implements Dataplane {
     await mustRun(restoreCommand(this.#program), restoreInput(frontends, this.#options, await this.#chains()));
   }
 
-  /** kubun's existing chains, by table. */
+  /** Returns kubun's existing chains, by table. */
   async #chains(): Promise<Partial<Record<IptablesTable, string[]>>> {
     const found: Partial<Record<IptablesTable, string[]>> = {};
     for (const table of tables) {

@@ -13,7 +13,7 @@ export interface NftDataplaneOptions extends Layout {
   readonly log: Logger;
 }
 
-/** Names of the table. A replacement is created under the other name. */
+/** Returns the names of the table. A replacement is created under the other name. */
 export const tableNames = (table: string): [string, string] => [`${table}-a`, `${table}-b`];
 
 export class NftDataplane implements Dataplane {
@@ -23,7 +23,7 @@ export class NftDataplane implements Dataplane {
   readonly family: IpFamily;
   readonly #options: NftDataplaneOptions;
   #socket: NftSocket | undefined;
-  /** Layout of the table in force, with its name. */
+  /** `#layout` is the layout of the table in force, with its name. */
   #layout: Layout;
   #state = emptyState();
   #generation = 0;
@@ -96,7 +96,7 @@ export class NftDataplane implements Dataplane {
     restoreHost(this.#options, tables.length > 0);
   }
 
-  /** The existing tables. There are two when an earlier run ended in the middle of a replacement. */
+  /** Returns the existing tables. There are two when an earlier run ended in the middle of a replacement. */
   #tables(): string[] {
     return tableNames(this.#options.table).filter((table) => this.#nft.table(table) !== undefined);
   }

@@ -13,11 +13,11 @@ import { tableNames } from "./nftables.ts";
 const protocolTcp = 6;
 
 export interface ReleaseOptions {
-  /** TCP ports of the servers. */
+  /** `ports` has the TCP ports of the servers. */
   readonly ports: readonly number[];
   /** The rules are those of its IP family. */
   readonly serviceCidr: Cidr;
-  /** Name of the nf_tables table. Only tests use another one than the default. */
+  /** `table` is the name of the nf_tables table. Only tests use another one than the default. */
   readonly table?: string;
 }
 

@@ -26,7 +26,10 @@ const udpIdleMs = 60_000;
 /** The limit applies to each node port. Further clients' datagrams are dropped until a flow ends. */
 const udpFlowsMax = 4096;
 
-/** Bun's options for IPV6_V6ONLY, which its types lack: the dataplane of IPv4 has sockets of its own on the same ports. */
+/**
+ * `ownFamilyOnly` has Bun's options for IPV6_V6ONLY, which its types lack: the dataplane of IPv4 has sockets of its own
+ * on the same ports.
+ */
 const ownFamilyOnly = { IPv4: { tcp: {}, udp: {} }, IPv6: { tcp: { ipv6Only: true }, udp: { flags: 8 } } } as const;
 
 export class UserspaceDataplane implements Dataplane {
@@ -107,7 +110,7 @@ interface NodePort {
   close(): void;
 }
 
-/** One side of a forwarded connection. */
+/** `Side` is one side of a forwarded connection. */
 interface Side {
   peer: Socket<Side> | undefined;
   /** The peer is paused while this writer is full. */

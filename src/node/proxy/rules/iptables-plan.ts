@@ -1,6 +1,7 @@
 /**
- * Service rules of one IP family as text for iptables-restore or ip6tables-restore. Pure. One chain for each frontend and audience, dispatched to from
- * KUBUN-SERVICES and KUBUN-NODEPORTS; one restore replaces all of our chains of both tables at once.
+ * Writes the Service rules of one IP family as text for iptables-restore or ip6tables-restore. There is one chain for
+ * each frontend and audience, dispatched to from KUBUN-SERVICES and KUBUN-NODEPORTS; one restore replaces all of our
+ * chains of both tables at once.
  */
 import { type Cidr, formatCidr, hostCidr, type IpFamily, joinHostPort } from "#lib/base/index.ts";
 import { fnv1a32 } from "#api/index.ts";
@@ -31,8 +32,8 @@ export type IptablesTable = keyof typeof iptablesHooks;
 
 export const chainPrefix = "KUBUN-";
 /**
- * `guard`: see the nf_tables rules. `nodePorts`: the kernel sends no packet from ::1 to another device, so a connection
- * would hang instead of being refused.
+ * The nf_tables rules explain `guard`. `nodePorts` differs because the kernel sends no packet from ::1 to another
+ * device, so a connection would hang instead of being refused.
  */
 const dialects = {
   IPv4: {
@@ -45,7 +46,7 @@ const dialects = {
 } as const;
 const tables = ["mangle", "filter", "nat"] as const;
 
-/** `leftOver`: kubun's existing chains, by table. Chains that are no longer needed are deleted. */
+/** `leftOver` has kubun's existing chains, by table. Chains that are no longer needed are deleted. */
 export function restoreInput(
   frontends: readonly Frontend[],
   layout: IptablesLayout,

@@ -14,7 +14,7 @@ import {
 import { endpointsOfFrontend, type Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 
-/** The parts of the table that several frontends share. Only {@link commitChange} changes this. */
+/** `SharedState` has the parts of the table that several frontends share. Only {@link commitChange} changes this. */
 export interface SharedState {
   /** Unused chains stay until the next replacement: there is one for each number of endpoints. */
   readonly chains: Set<string>;
@@ -33,7 +33,7 @@ export interface NftChange {
 
 export const emptyState = (): SharedState => ({ chains: new Set(), hairpins: new Map() });
 
-/** Call this after the commit. The cost grows with the change, not with the state. */
+/** Call `commitChange` after the commit. The cost grows with the change, not with the state. */
 export function commitChange(state: SharedState, change: Pick<NftChange, "newChains" | "hairpins">): void {
   for (const chain of change.newChains) state.chains.add(chainName(chain));
   for (const [address, uses] of change.hairpins) {

@@ -32,10 +32,10 @@ import { endpointsOfFrontend, type Backend, type Frontend, type Protocol, type T
 export interface Layout {
   readonly table: string;
   readonly family: IpFamily;
-  /** Pod CIDR of the cluster. */
+  /** `clusterCidr` is the pod CIDR of the cluster. */
   readonly clusterCidr: Cidr;
   readonly serviceCidr: Cidr;
-  /** Bit of the packet mark of translated packets. No other program on this host may use it. */
+  /** `markBit` is the bit of the packet mark of translated packets. No other program on this host may use it. */
   readonly markBit: number;
   /** `seesSockets` says whether rules can look for sockets. Without that, programs lose ports to load balancers. */
   readonly seesSockets?: boolean;
@@ -67,7 +67,7 @@ export interface SetElement extends Element {
   readonly set: SetName;
 }
 
-/** Larger than the number of endpoints of any Service. */
+/** The offset is larger than the number of endpoints of any Service. */
 const internalOffset = 1 << 20;
 /** Clients with session affinity that one node remembers. Further clients get a random endpoint each time. */
 const affineClientsMax = 1 << 18;
@@ -76,7 +76,7 @@ const rejectChain = "reject";
 const sourcesChain = "check-source";
 const priorities = { guard: -300, refuse: -110, destinationNat: -105, stray: 0, sourceNat: 99 } as const;
 
-/** A chain that chooses an endpoint. All targets with equal fields share it. */
+/** `EndpointChain` is a chain that chooses an endpoint. All targets with equal fields share it. */
 export interface EndpointChain {
   readonly nodePort: boolean;
   readonly internal: boolean;
@@ -89,7 +89,7 @@ export function chainName(chain: EndpointChain): string {
   return `${chain.nodePort ? "nodeport-" : ""}${chain.internal ? "internal-" : ""}${chain.count}${affinity}`;
 }
 
-/** A new table without frontends. */
+/** Returns a new table without frontends. */
 export function beginTable(layout: Layout): NftBatch {
   const { table } = layout;
   const batch = new NftBatch(layout.family).addTable(table);
@@ -117,7 +117,9 @@ export function beginTable(layout: Layout): NftBatch {
   return batch;
 }
 
-/** The set elements of this frontend only. Its chains (`chainsOf`) and hairpins are shared with other frontends. */
+/**
+ * Returns the set elements of this frontend only. Its chains (`chainsOf`) and hairpins are shared with other frontends.
+ */
 export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
   const { target, internalTarget } = frontend;
   const outside = internalTarget !== undefined;
@@ -140,7 +142,7 @@ export function elementsOf(family: IpFamily, frontend: Frontend): SetElement[] {
   return elements;
 }
 
-/** One element for each endpoint on this node, shared by all its frontends. */
+/** Returns one element for each endpoint on this node, shared by all its frontends. */
 export function hairpinElement(address: string): SetElement {
   const bytes = ipBytes(address);
   return { set: setNames.hairpin, key: join(bytes, bytes) };
@@ -156,7 +158,7 @@ export function chainsOf(frontend: Frontend): EndpointChain[] {
 }
 
 /**
- * The first register of each value in a chain that chooses an endpoint. Keys are neighbouring values:
+ * Returns the first register of each value in a chain that chooses an endpoint. Keys are neighbouring values:
  *
  *   client . service . endpoint        (the number of the endpoint is replaced by its address and port)
  *
@@ -349,7 +351,7 @@ function addPostrouting(batch: NftBatch, layout: Layout): void {
 }
 
 /** Looks the packet's destination up, first as an address and then as a node port. */
-/** Rules that look the packet's frontend up in a map of verdicts: by its address, and as a node port. */
+/** Adds rules that look the packet's frontend up in a map of verdicts: by its address, and as a node port. */
 export function addLookups(
   batch: NftBatch,
   layout: Pick<Layout, "table" | "family">,

@@ -7,7 +7,7 @@ const affineClientsMax = 65_536;
 export class EndpointChooser {
   readonly #seen = new Map<string, { readonly backend: Backend; readonly expiresMs: number }>();
 
-  /** Returns undefined when there is nothing to choose from. `chance` in [0, 1). */
+  /** Returns undefined when there is nothing to choose from. `chance` is in [0, 1). */
   choose(request: {
     readonly target: Target;
     readonly affinitySeconds: number;

@@ -1,5 +1,5 @@
 /**
- * Which tracked UDP flows a change of frontends has made stale. Pure.
+ * Decides which tracked UDP flows a change of frontends has made stale.
  *
  * The kernel's connection tracking sends all packets of a UDP flow to the endpoint of the first one, whatever the rules
  * are now. A client that always uses one source port would reach a removed endpoint for ever. TCP connections are not

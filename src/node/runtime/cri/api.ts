@@ -204,7 +204,7 @@ export const cri = {
   version: runtime("Version", Empty, message({ runtimeName: string(2), runtimeVersion: string(3) })),
   status: runtime("Status", message({ verbose: bool(1) }), StatusResponse),
   runtimeConfig: runtime("RuntimeConfig", Empty, message({ linux: one(1, message({ cgroupDriver: int(1) })) })),
-  /** A stream. */
+  /** `events` answers with a stream. */
   events: runtime("GetContainerEvents", Empty, Empty),
 
   runSandbox: runtime("RunPodSandbox", message({ config: one(1, PodSandboxConfig), runtimeHandler: string(2) }), Id),
@@ -275,7 +275,9 @@ const signalNames = (
   "TSTP TTIN TTOU URG USR1 USR2 VTALRM WINCH XCPU XFSZ"
 ).split(" ");
 
-/** `SIGQUIT`, `SIGRTMIN+3`. 0 for an unknown name, which means the signal of the image. */
+/**
+ * Takes a name such as `SIGQUIT` or `SIGRTMIN+3`. Returns 0 for an unknown name, which means the signal of the image.
+ */
 export function signalValueOf(name: string): number {
   const [, end, offset = "0"] = /^SIGRT(MIN|MAX)([+-]\d+)?$/.exec(name) ?? [];
   if (end !== undefined) return (end === "MIN" ? 35 : 65) + Number(offset);

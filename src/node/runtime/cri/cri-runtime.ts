@@ -61,11 +61,11 @@ export interface CriRuntimeOptions {
    * upstream.
    */
   readonly upkeepPeriodMs?: number;
-  /** See CriStateOptions. */
+  /** CriStateOptions explains `listPeriodMs`. */
   readonly listPeriodMs?: number;
 }
 
-/** What `agent reset` needs to know. */
+/** `Installation` has what `agent reset` needs to know. */
 interface Installation {
   readonly socketPath: string;
   readonly cni: CniDirectories;
@@ -90,7 +90,10 @@ class CriRuntime implements Runtime {
   readonly #locks = new KeyedLock();
   /** The key is the sandbox. */
   readonly #ips = new Map<string, readonly string[]>();
-  /** Sandboxes that are being created, by the uid of the pod. The id is known when the CNI plugin has asked. */
+  /**
+   * `#creating` has the sandboxes that are being created, by the uid of the pod. The id is known when the CNI plugin
+   * has asked.
+   */
   readonly #creating = new Map<string, { readonly config: SandboxConfig; id?: string }>();
   #daemon!: Daemon;
   #imageDirectory = "";

@@ -8,7 +8,7 @@ export interface Daemon {
   readonly cni: CniDirectories;
 }
 
-/** Where the runtime looks for the configuration of the pod network, and for its programs. */
+/** The runtime looks in these directories for the configuration of the pod network, and for its programs. */
 export interface CniDirectories {
   readonly configuration: string;
   readonly programs: string;
@@ -23,7 +23,7 @@ export interface DaemonAnswers {
   readonly cgroupDriver: number | undefined;
 }
 
-/** The part of its configuration that containerd shows. Other runtimes show none. */
+/** `ContainerdConfig` is the part of its configuration that containerd shows. Other runtimes show none. */
 interface ContainerdConfig {
   readonly cni?: { readonly confDir?: string; readonly binDir?: string; readonly binDirs?: readonly string[] | null };
   readonly containerd?: {

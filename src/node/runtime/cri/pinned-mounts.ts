@@ -19,7 +19,7 @@ import { mount, openWithoutSymlinks, unmountTree } from "#lib/linux/io.ts";
 import { MS } from "#lib/linux/index.ts";
 import { type Mount, RuntimeError } from "../types.ts";
 
-/** `directory`: of one container. */
+/** `directory` belongs to one container. */
 export async function pinMounts(directory: string, mounts: readonly Mount[]): Promise<readonly Mount[]> {
   await unpinMounts(directory);
   return mounts.map((each, index) => {

@@ -1,6 +1,6 @@
 /**
- * Sandboxes and containers as the runtime reports them. What CRI does not report is in a label and in annotations, so
- * kubun keeps no state of its own that a crash could leave behind. Pure.
+ * Reads sandboxes and containers as the runtime reports them. What CRI does not report is in a label and in
+ * annotations, so kubun keeps no state of its own that a crash could leave behind.
  */
 import type { ContainerStatus, SandboxConfig, SandboxStatus } from "../types.ts";
 import {
@@ -13,11 +13,11 @@ import {
 } from "./api.ts";
 
 export const keys = {
-  /** Label: tells this node's sandboxes and containers from others of the same runtime. */
+  /** This label tells this node's sandboxes and containers from others of the same runtime. */
   owner: "runtime.kubun.dev/owner",
-  /** Annotation: the SandboxConfig as JSON. CRI wants it again for each container. */
+  /** This annotation has the SandboxConfig as JSON. CRI wants it again for each container. */
   sandbox: "runtime.kubun.dev/sandbox",
-  /** Annotation: the image as the pod names it. */
+  /** This annotation has the image as the pod names it. */
   image: "runtime.kubun.dev/image",
   stopSignal: "runtime.kubun.dev/stop-signal",
 } as const;
@@ -26,7 +26,7 @@ export interface SandboxRecord {
   /** The status has no addresses. */
   readonly status: SandboxStatus;
   readonly config: SandboxConfig;
-  /** The pid of a process in the sandbox's namespaces. It is 0 if the sandbox is not ready. */
+  /** `pid` is the pid of a process in the sandbox's namespaces. It is 0 if the sandbox is not ready. */
   readonly pid: number;
 }
 
@@ -35,11 +35,11 @@ export interface ContainerRecord {
   readonly logPath: string;
   /** `pid` is 0 if it is not running. */
   readonly pid: number;
-  /** The stop signal of the configuration, if the runtime has ignored it. */
+  /** `ignoredStopSignal` is the stop signal of the configuration, if the runtime has ignored it. */
   readonly ignoredStopSignal: string | undefined;
 }
 
-/** `info`: of a verbose status. */
+/** `info` comes from a verbose status. */
 export function sandboxRecordOf(sandbox: PodSandbox, info: Entries): SandboxRecord {
   const config = JSON.parse(recordOf(sandbox.annotations)[keys.sandbox]!) as SandboxConfig;
   const { podNamespace, podName, podUid, attempt, labels, annotations } = config;

@@ -117,7 +117,7 @@ export function containerRequest(config: ContainerConfig, context: ContainerCont
   };
 }
 
-/** `noQuota`: 0 in a new container. In an update that would keep the quota, and -1 lifts it. */
+/** `noQuota` is 0 in a new container. In an update that would keep the quota, and -1 lifts it. */
 export function resourcesOf(
   resources: CgroupResources & Pick<ContainerResources, "hugePages">,
   noQuota: 0 | -1,

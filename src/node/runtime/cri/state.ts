@@ -13,7 +13,8 @@ export interface CriStateOptions {
   readonly connection: CriConnection;
   readonly owner: string;
   /**
-   * Time between two lists, if the runtime has no events (containerd 1.6). The default is 1 s, as upstream's kubelet.
+   * `listPeriodMs` is the time between two lists, if the runtime has no events (containerd 1.6). The default is 1 s, as
+   * upstream's kubelet.
    */
   readonly listPeriodMs?: number | undefined;
   /** `onReady` is called before a sandbox is listed as ready. If it rejects, the sandbox counts as not ready. */

@@ -11,7 +11,7 @@ import { type ProcessSession, RuntimeError } from "../types.ts";
 const handshakeMsMax = 30_000;
 const endOfTransmission = Uint8Array.of(4);
 
-/** The metav1.Status that ends a session. */
+/** `FinalStatus` is the metav1.Status that ends a session. */
 interface FinalStatus {
   readonly status?: string;
   readonly message?: string;
@@ -85,7 +85,7 @@ async function upgrade(url: URL): Promise<{ readonly socket: Socket; readonly by
   }
 }
 
-/** A session for a command whose output comes as a whole at its end. */
+/** Returns a session for a command whose output comes as a whole at its end. */
 export function bufferedSession(
   run: (signal: AbortSignal) => Promise<{ stdout: Uint8Array; stderr: Uint8Array; exitCode: number }>,
 ): ProcessSession {

@@ -17,7 +17,7 @@ const relevantActions: ReadonlySet<string> = new Set(["create", "start", "die", 
 export class DockerContainers {
   readonly #world: World;
   readonly #docker: () => Promise<Docker>;
-  /** Value of the label that tells these containers from others on the same daemon. */
+  /** `#owner` is the value of the label that tells these containers from others on the same daemon. */
   readonly #owner: string;
   readonly #records = new Map<string, DockerRecord>();
   readonly #listeners = new Set<(sandboxId: string) => void>();

@@ -3,7 +3,7 @@ import type { ContainerCreateOptions, MountSettings } from "dockerode";
 import { type CgroupResources, type ContainerConfig, RuntimeError, type SandboxConfig } from "../types.ts";
 import { pauseCommand, pauseImage } from "./pause-image.ts";
 
-/** Labels of the runtime's containers. They hold everything that a status shows and that Docker does not know. */
+/** The labels of the runtime's containers hold everything that a status shows and that Docker does not know. */
 export const labels = {
   /** Identifies the runtime that owns the container, because several nodes may share one Docker daemon. */
   owner: "dev.kubun.runtime.owner",
@@ -15,7 +15,7 @@ export const labels = {
   sandbox: "dev.kubun.sandbox",
   name: "dev.kubun.container.name",
   image: "dev.kubun.container.image",
-  /** JSON of the labels and annotations that the kubelet gave. */
+  /** This label has the labels and annotations that the kubelet gave, as JSON. */
   labels: "dev.kubun.labels",
   annotations: "dev.kubun.annotations",
   hostNetwork: "dev.kubun.host-network",
@@ -74,10 +74,10 @@ export interface ContainerContext {
   readonly owner: string;
   readonly sandboxId: string;
   readonly sandbox: Pick<SandboxConfig, "hostPid" | "shareProcessNamespace" | "cgroupParent">;
-  /** Path of the file that is mounted over the container's /etc/resolv.conf. */
+  /** `resolvConf` is the path of the file that is mounted over the container's /etc/resolv.conf. */
   readonly resolvConf: string;
   readonly daemon: DaemonFacts;
-  /** The text of the seccomp profile, if the container names a file. */
+  /** `seccompProfile` is the text of the seccomp profile, if the container names a file. */
   readonly seccompProfile?: string | undefined;
 }
 

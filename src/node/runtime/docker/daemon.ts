@@ -14,7 +14,7 @@ export async function connectDocker(socketPath: string | undefined): Promise<Doc
 
 export const statusCodeOf = (error: unknown): number | undefined => (error as { statusCode?: number }).statusCode;
 
-/** The daemon's own message, without dockerode's `(HTTP code 404) no such container - …`. */
+/** Returns the daemon's own message, without dockerode's `(HTTP code 404) no such container - …`. */
 export function messageOf(error: unknown): string {
   const { json } = error as { json?: { message?: string } };
   return json?.message ?? (error instanceof Error ? error.message : String(error));
@@ -31,7 +31,10 @@ export async function ignoring<T>(statusCodes: readonly number[], call: Promise<
   }
 }
 
-/** A GET whose answer is read as it arrives. dockerode's own methods read logs into memory unless they are followed. */
+/**
+ * Sends a GET whose answer is read as it arrives. dockerode's own methods read logs into memory unless they are
+ * followed.
+ */
 export function openStream(api: Docker, path: string, options: object): Promise<Duplex> {
   return new Promise((resolve, reject) => {
     const statusCodes = { 200: true, 404: "no such container", 500: "server error" };

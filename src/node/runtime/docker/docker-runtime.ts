@@ -239,7 +239,7 @@ class DockerRuntime implements Runtime {
     return readNodeStats({ nodeFs: directory, imageFs: images && existsSync(images) ? images : directory });
   }
 
-  /** Without the logs, which the daemon keeps and rotates, and without a count of inodes. */
+  /** The result lacks the logs, which the daemon keeps and rotates, and a count of inodes. */
   async containerDiskUsage(id: string): Promise<ContainerDiskSpace> {
     const [info] = await (await this.#docker()).listContainers({ all: true, size: true, filters: { id: [id] } });
     const { SizeRw: bytes = 0 } = (info ?? {}) as { SizeRw?: number };
@@ -298,7 +298,7 @@ class DockerRuntime implements Runtime {
     await network.retain(new Set(sandboxes.map(({ id }) => id)));
   }
 
-  /** Idempotent: a sandbox that has an address keeps it. */
+  /** A sandbox that has an address keeps it. */
   async #attachNetwork(record: DockerRecord, portMappings: SandboxConfig["portMappings"]): Promise<void> {
     const netnsPath = `/proc/${record.pid}/ns/net`;
     const { ips } = await this.#options.network.attach({ sandboxId: record.id, netnsPath, portMappings });

@@ -3,7 +3,7 @@ import type { ContainerInspectInfo } from "dockerode";
 import type { ContainerStatus, SandboxStatus } from "../types.ts";
 import { labels } from "./create-options.ts";
 
-/** The fields of an inspection that the runtime uses. */
+/** `DockerRecord` has the fields of an inspection that the runtime uses. */
 export interface DockerRecord {
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;

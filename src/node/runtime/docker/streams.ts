@@ -5,7 +5,10 @@ import type { ByteStream, LogRecord, ProcessSession } from "../types.ts";
 const frameHeaderBytes = 8;
 const endOfTransmission = Uint8Array.of(4);
 
-/** Frames of Docker's multiplexed streams: one byte for the stream, three zero bytes, four bytes for the length. */
+/**
+ * Reads the frames of Docker's multiplexed streams: one byte for the stream, three zero bytes, four bytes for the
+ * length.
+ */
 export async function* readFrames(
   source: ReadableStream<Uint8Array>,
 ): AsyncGenerator<{ readonly stream: "stdout" | "stderr"; readonly payload: Uint8Array }> {
@@ -24,7 +27,7 @@ export async function* readFrames(
   }
 }
 
-/** A process behind a hijacked connection. `exited` fetches the exit code, which the stream does not carry. */
+/** Wraps a process behind a hijacked connection. `exited` fetches the exit code, which the stream does not carry. */
 export function sessionOf(
   { readable, writable }: ByteStream,
   options: {
@@ -78,7 +81,9 @@ async function distribute(source: ReadableStream<Uint8Array>, tty: boolean, sink
   await Promise.allSettled([sinks.stdout.close(), sinks.stderr.close()]);
 }
 
-/** Log lines of the Docker API, `<time> <content>\n`: in frames, or for a container with a terminal as plain text. */
+/**
+ * Reads log lines of the Docker API, `<time> <content>\n`: in frames, or for a container with a terminal as plain text.
+ */
 export async function* readLogRecords(source: ReadableStream<Uint8Array>, tty: boolean): AsyncGenerator<LogRecord> {
   if (!tty) {
     for await (const { stream, payload } of readFrames(source)) yield recordOf(stream, payload);

@@ -21,7 +21,7 @@ export interface LastStepsPlan {
   readonly process: ProcessSpec;
 }
 
-/** `dropBounding`: the process can never get other capabilities than its own. */
+/** With `dropBounding`, the process can never get other capabilities than its own. */
 export function becomeProcess(plan: LastStepsPlan, dropBounding: boolean): Step[] {
   const { seccompFilter } = plan.process;
   // The filter of a profile comes last, so that it has to allow no other call than execve.
@@ -118,7 +118,7 @@ function searchPath(env: readonly string[]): readonly string[] {
   return path.split(":").map((entry) => (entry === "" ? "." : entry));
 }
 
-/** The message for a failed start; `undefined` as step means that no command was found. */
+/** Returns the message for a failed start; `undefined` as step means that no command was found. */
 export function describeFailure(step: Step | undefined, errnoText: string, command: string): string {
   return step ? `${step.what}: ${errnoText}` : `exec: "${command}": executable file not found in $PATH`;
 }

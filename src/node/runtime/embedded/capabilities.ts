@@ -77,8 +77,8 @@ export interface CapabilityRequest {
 }
 
 /**
- * `ALL` first, then the named ones; with both `add: [X]` and `drop: [ALL]` X stays, with X in both lists it goes.
- * Names that Linux does not have are left out, as runc does.
+ * `ALL` applies first, then the named ones; with both `add: [X]` and `drop: [ALL]` X stays, with X in both lists it
+ * goes. Names that Linux does not have are left out, as runc does.
  */
 export function resolveCapabilities(request: CapabilityRequest): readonly Capability[] {
   if (request.privileged) return names;
@@ -92,7 +92,7 @@ export function resolveCapabilities(request: CapabilityRequest): readonly Capabi
 
 const normalise = (name: string): string => name.toUpperCase().replace(/^CAP_/, "");
 
-/** The header and data structures of capset(2): effective = permitted = the set, inheritable empty. */
+/** Encodes the header and data structures of capset(2): effective = permitted = the set, inheritable empty. */
 export function encodeCapabilities(capabilities: readonly Capability[]): {
   readonly header: Uint8Array;
   readonly data: Uint8Array;
@@ -107,7 +107,7 @@ export function encodeCapabilities(capabilities: readonly Capability[]): {
   };
 }
 
-/** The `CapPrm`-style hexadecimal mask of /proc/<pid>/status. */
+/** Parses the `CapPrm`-style hexadecimal mask of /proc/<pid>/status. */
 export function parseCapabilityMask(hex: string): readonly Capability[] {
   const mask = BigInt(`0x${hex}`);
   return names.filter((_, number) => (mask >> BigInt(number)) & 1n);

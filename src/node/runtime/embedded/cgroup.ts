@@ -13,13 +13,13 @@ import { signals } from "#lib/linux/index.ts";
 
 export interface CgroupLayout {
   readonly version: 1 | 2;
-  /** Mount point of each v1 controller, or of the unified hierarchy under the name `unified`. */
+  /** `mounts` has the mount point of each v1 controller, or of the unified hierarchy under the name `unified`. */
   readonly mounts: Readonly<Record<string, string>>;
   /** Version 1 has a hierarchy `cpuset`. Containers see it, but get no group in it. */
   readonly hasCpuset?: boolean;
 }
 
-/** v1 controllers that a container joins; those that are not mounted are left out. */
+/** A container joins these v1 controllers. Those that are not mounted are left out. */
 const v1Controllers = ["cpu", "cpuacct", "memory", "pids", "devices"];
 const v2Controllers = ["cpu", "memory", "pids", "io", "hugetlb"];
 
@@ -44,12 +44,15 @@ export function detectCgroups(mountInfo = readFileSync("/proc/self/mountinfo", "
   return { version: 2, mounts: { unified } };
 }
 
-/** Directories of one group, one per distinct hierarchy. `path` is relative, e.g. `kubepods/podX/<container>`. */
+/**
+ * Returns the directories of one group, one per distinct hierarchy. `path` is relative, e.g.
+ * `kubepods/podX/<container>`.
+ */
 export function cgroupDirectories(layout: CgroupLayout, path: string): readonly string[] {
   return [...new Set(Object.values(layout.mounts).map((mountPoint) => join(mountPoint, path)))];
 }
 
-/** Makes the group and sets its limits. Idempotent. */
+/** Makes the group and sets its limits. The call is idempotent. */
 export function createCgroup(
   layout: CgroupLayout,
   path: string,
@@ -78,9 +81,9 @@ export function updateCgroup(layout: CgroupLayout, path: string, resources: Cgro
 }
 
 /**
- * As `updateCgroup`, for the group of a pod, and sets the weights of the groups above it as upstream does. `kubepods` has
- * the weight of all processors. The group of a QoS class has that of its pods together, so that these compete by their
- * requests with Guaranteed pods, which have no such group.
+ * Works like `updateCgroup` for the group of a pod, and sets the weights of the groups above it as upstream does.
+ * `kubepods` has the weight of all processors. The group of a QoS class has that of its pods together, so that these
+ * compete by their requests with Guaranteed pods, which have no such group.
  */
 export function updatePodCgroup(layout: CgroupLayout, path: string, resources: CgroupResources): void {
   updateCgroup(layout, path, resources);
@@ -134,7 +137,10 @@ function writeSettings(layout: CgroupLayout, path: string, settings: readonly Cg
   }
 }
 
-/** One file for each hierarchy. A process with one thread joins the group by writing `0` to each. The caller closes them. */
+/**
+ * Returns one file for each hierarchy. A process with one thread joins the group by writing `0` to each. The caller
+ * closes them.
+ */
 export function openCgroupProcs(layout: CgroupLayout, path: string): readonly number[] {
   // Moving a whole process takes a global lock, which may wait for an RCU grace period. Moving the own thread does not.
   const file = layout.version === 1 ? "tasks" : "cgroup.procs";
@@ -209,7 +215,7 @@ const hugePageSettings = ({ hugePages = [] }: ContainerResources): readonly Cgro
     })),
   );
 
-/** KEP-2254: shares [2, 262144] onto weight [1, 10000]. */
+/** Maps shares [2, 262144] onto a weight [1, 10000] (KEP-2254). */
 export function cpuWeight(shares: number): number {
   const clamped = Math.min(262144, Math.max(2, shares));
   return Math.floor(1 + ((clamped - 2) * 9999) / 262142);
@@ -275,7 +281,7 @@ export async function destroyCgroup(layout: CgroupLayout, path: string): Promise
   }
 }
 
-/** The directory and those below it, deepest first. Empty when it is gone. */
+/** Returns the directory and those below it, deepest first. Empty when it is gone. */
 function treeOf(directory: string): readonly string[] {
   try {
     const below = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isDirectory());

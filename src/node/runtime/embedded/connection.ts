@@ -55,7 +55,10 @@ export class Connection {
     if (this.#closed) handlers.close?.();
   }
 
-  /** The next message; what comes after it is kept for the next handlers. Rejects when the connection closes before. */
+  /**
+   * Resolves with the next message; what comes after it is kept for the next handlers. Rejects when the connection
+   * closes before.
+   */
   nextMessage(): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.handle({

@@ -1,6 +1,6 @@
 /**
- * Which devices the processes of a container may open, as rules of its control group. Version 1 takes them as text,
- * version 2 as a BPF program (Documentation/admin-guide/cgroup-v2.rst, "Device controller"). Pure.
+ * Says which devices the processes of a container may open, as rules of its control group. Version 1 takes them as
+ * text, version 2 as a BPF program (Documentation/admin-guide/cgroup-v2.rst, "Device controller").
  */
 import { S_IFBLK, S_IFCHR, S_IFMT } from "#lib/linux/index.ts";
 import type { DeviceNode } from "./plan.ts";
@@ -10,7 +10,7 @@ export interface DeviceRule {
   /** Undefined matches all numbers. */
   readonly major?: number;
   readonly minor?: number;
-  /** A subset of `rwm`: read, write, create the node. */
+  /** `access` is a subset of `rwm`: read, write, create the node. */
   readonly access: string;
 }
 
@@ -39,11 +39,11 @@ function ruleOf({ mode, device, readOnly }: DeviceNode): DeviceRule {
   return { type: (mode & S_IFMT) === S_IFBLK ? "b" : "c", major, minor, access: readOnly ? "rm" : "rwm" };
 }
 
-/** A line of `devices.allow`. */
+/** Returns a line of `devices.allow`. */
 export const formatRule = ({ type, major, minor, access }: DeviceRule): string =>
   `${type} ${major ?? "*"}:${minor ?? "*"} ${access}`;
 
-/** <linux/bpf.h>: BPF_DEVCG_DEV_… and BPF_DEVCG_ACC_… */
+/** <linux/bpf.h> defines these numbers as BPF_DEVCG_DEV_… and BPF_DEVCG_ACC_…. */
 const typeNumbers = { b: 1, c: 2 } as const;
 const accessBits: Readonly<Record<string, number>> = { m: 1, r: 2, w: 4 };
 
@@ -72,7 +72,7 @@ const access = 3;
 const major = 4;
 const minor = 5;
 
-/** The program as `struct bpf_insn[]`. It returns 1 if a rule allows the whole request. */
+/** Returns the program as `struct bpf_insn[]`. It returns 1 if a rule allows the whole request. */
 export function buildDeviceProgram(rules: readonly DeviceRule[]): Uint8Array {
   return encode([
     // struct bpf_cgroup_dev_ctx { access_type: access << 16 | type; major; minor }

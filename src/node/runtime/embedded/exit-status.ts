@@ -1,6 +1,6 @@
 /** wait(2)'s status word. Pure. */
 export interface ExitStatus {
-  /** 128 + signal when killed by one. */
+  /** `exitCode` is 128 + the signal if a signal has killed the process. */
   readonly exitCode: number;
   readonly signal: number;
 }

@@ -1,9 +1,10 @@
 /**
- * The protocol of the shim's socket. Pure.
+ * The shim's socket speaks this protocol.
  *
- * Frame: u32 payload length (little endian), u8 type, payload. A connection starts with one `message` (the request) and
- * is answered by one `message`; then, for exec, attach and dial, both sides exchange stream frames. Every stream has a
- * window of unacknowledged bytes, so that a slow reader of one stream never blocks another, nor the socket.
+ * A frame has a u32 payload length (little endian), a u8 type and the payload. A connection starts with one `message`
+ * (the request) and is answered by one `message`; then, for exec, attach and dial, both sides exchange stream frames.
+ * Every stream has a window of unacknowledged bytes, so that a slow reader of one stream never blocks another, nor the
+ * socket.
  */
 export const frameTypes = { message: 1, data: 2, ack: 3, end: 4, resize: 5 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
@@ -15,7 +16,7 @@ export interface Frame {
 
 /** Unacknowledged bytes that a sender may have in each stream. */
 export const windowBytes = 256 * 1024;
-/** Largest payload of a data frame. */
+/** `dataBytesMax` is the largest payload of a data frame. */
 export const dataBytesMax = 64 * 1024;
 const payloadBytesMax = 16 * 1024 * 1024;
 const headerBytes = 5;

@@ -1,8 +1,8 @@
 /**
- * The monitor: the parent of one container's process. It is all that a container needs while no shim runs. Pure.
+ * The monitor is the parent of one container's process. It is all that a container needs while no shim runs.
  *
- * It keeps the container's streams open and its exit status ready. It kills the container when the fence of the
- * sandbox ends, or its pause process. Later versions adopt running monitors, so `monitorFiles` and `record` must stay.
+ * It keeps the container's streams open and its exit status ready. It kills the container when the fence of the sandbox
+ * ends, or its pause process. Later versions adopt running monitors, so `monitorFiles` and `record` must stay.
  */
 import {
   type Architecture,
@@ -20,7 +20,7 @@ import { becomeResident } from "./resident.ts";
 import { fork, step, type Step } from "./steps.ts";
 
 export const monitorFiles = {
-  /** A file in memory, laid out as `record`. */
+  /** `record` is a file in memory, laid out as `record`. */
   record: 3,
   lifeline: 4,
   /** The descriptor is closed when the exit is in the record. */
@@ -28,7 +28,7 @@ export const monitorFiles = {
   /** Becomes readable when the shim has stored the exit. */
   release: 6,
   fence: 7,
-  /** The lifeline of the pause process. */
+  /** `sandbox` is the lifeline of the pause process. */
   sandbox: 8,
   stdout: 9,
   stderr: 10,
@@ -40,11 +40,14 @@ const child = 0;
 
 /** Offsets in the record, and in the monitor's memory. */
 export const record = {
-  /** 32 bits. Written by the process that has forked the container's process. */
+  /** `pid` has 32 bits. The process that has forked the container's process writes it. */
   pid: 0,
-  /** A double. Written by the shim when the start has succeeded. */
+  /** `startedAtMs` is a double. The shim writes it when the start has succeeded. */
   startedAtMs: 8,
-  /** `struct pollfd` for each reason to stop waiting. The monitor writes the rest of the record from here on. */
+  /**
+   * `causes` has a `struct pollfd` for each reason to stop waiting. The monitor writes the rest of the record from here
+   * on.
+   */
   causes: 16,
   /** The field is a `struct timespec`. */
   finishedAt: 40,
@@ -82,12 +85,12 @@ export function monitorProgram(architecture: Architecture): Uint8Array {
 
 export interface MonitorPlan {
   readonly statusFd: number;
-  /** An open descriptor of `monitorProgram`. */
+  /** `program` is an open descriptor of `monitorProgram`. */
   readonly program: number;
-  /** The directory of the container, for the list of processes. */
+  /** `directory` is the directory of the container, for the list of processes. */
   readonly directory: string;
   readonly files: Readonly<Record<keyof typeof monitorFiles, number | undefined>>;
-  /** New namespaces of the child (CLONE.NEW…). */
+  /** `cloneFlags` has the new namespaces of the child (CLONE.NEW…). */
   readonly cloneFlags: number;
   /** The child does not become the container's process: it calls `forkSuccessor`. */
   readonly hasSuccessor: boolean;
@@ -118,7 +121,7 @@ export interface MonitorRecord {
   readonly exit: ContainerExit | undefined;
 }
 
-/** `si_code` of a process that was not killed. */
+/** `CLD_EXITED` is the `si_code` of a process that was not killed. */
 const CLD_EXITED = 1;
 
 export function decodeMonitorRecord(bytes: Buffer): MonitorRecord {

@@ -5,14 +5,14 @@ import { becomeResident } from "./resident.ts";
 import { resetSignals, step, waitAt, type Step } from "./steps.ts";
 import { becomeRoot, idsPerSandbox } from "./user-namespace.ts";
 
-/** The files of a pause process. Later versions adopt running ones, so the numbers must stay. */
+/** A pause process has these files. Later versions adopt running ones, so the numbers must stay. */
 export const pauseFiles = { lifeline: 3, lifelineEnd: 4, fence: 5 } as const;
 
 export interface PausePlan {
   readonly config: SandboxConfig;
-  /** An open descriptor of `pauseProgram`. */
+  /** `program` is an open descriptor of `pauseProgram`. */
   readonly program: number;
-  /** The directory of the sandbox, for the list of processes. */
+  /** `directory` is the directory of the sandbox, for the list of processes. */
   readonly directory: string;
   /** The shim opens it when the process is on record and its users are mapped. */
   readonly gate: number;

@@ -44,7 +44,7 @@ import {
 import { enterUsers, type UserNamespace } from "./user-namespace.ts";
 
 export interface ProcessPlan extends LastStepsPlan {
-  /** The files of `openCgroupProcs`. */
+  /** `cgroupProcs` has the files of `openCgroupProcs`. */
   readonly cgroupProcs: readonly number[];
   readonly stdio: readonly [stdin: number, stdout: number, stderr: number];
   readonly terminal: boolean;
@@ -53,7 +53,7 @@ export interface ProcessPlan extends LastStepsPlan {
 }
 
 export interface BindMount {
-  /** A detached mount with its attributes set. */
+  /** `fd` is a detached mount with its attributes set. */
   readonly fd: Argument;
   readonly containerPath: string;
   readonly isDirectory: boolean;
@@ -73,7 +73,10 @@ export interface DeviceNode {
 }
 
 export interface ContainerPlan extends ProcessPlan {
-  /** Working directory for the overlay's relative paths, which keeps its options within the kernel's 4 KiB. */
+  /**
+   * `layersDirectory` is the working directory for the overlay's relative paths, which keeps its options within the
+   * kernel's 4 KiB.
+   */
   readonly layersDirectory: string;
   readonly lowerDirectories: readonly string[];
   readonly upperDirectory: string;
@@ -90,7 +93,7 @@ export interface ContainerPlan extends ProcessPlan {
   readonly workingDirectoryTarget?: string;
   /** The container may use device nodes that it makes in /dev, as far as its control group allows. */
   readonly mayMakeDevices?: boolean;
-  /** Detached devpts instance and shared /dev/shm. */
+  /** The container gets a detached devpts instance and the shared /dev/shm. */
   readonly devptsFd: number;
   readonly shmFd: number;
   /** Besides the standard ones. */
@@ -106,11 +109,11 @@ export interface ContainerPlan extends ProcessPlan {
 }
 
 export interface ContainerUsers extends UserNamespace {
-  /** A detached copy of the layers' directory, whose files belong to the users of the namespace. */
+  /** `layers` is a detached copy of the layers' directory, whose files belong to the users of the namespace. */
   readonly layers: number;
-  /** Flags of the namespaces that the container gets for itself (CLONE.NEW…). */
+  /** `cloneFlags` has the flags of the namespaces that the container gets for itself (CLONE.NEW…). */
   readonly cloneFlags: number;
-  /** A PID namespace that it shares. */
+  /** `pidNamespace` is a PID namespace that it shares. */
   readonly pidNamespace?: number | undefined;
   /** Gets the pid of the container's process. */
   readonly pidFile: number;
@@ -118,9 +121,9 @@ export interface ContainerUsers extends UserNamespace {
 
 export interface HookPlan {
   readonly statusFd: number;
-  /** Mount namespace of the container. */
+  /** `mountNamespace` is the mount namespace of the container. */
   readonly mountNamespace: number;
-  /** A detached copy of the host's mounts. */
+  /** `host` is a detached copy of the host's mounts. */
   readonly host: number;
   /** The hook finds the container's root file system at this path of the host. */
   readonly rootDirectory: string;
@@ -130,7 +133,7 @@ export interface HookPlan {
 
 export interface ExecPlan extends ProcessPlan {
   readonly users?: UserNamespace | undefined;
-  /** Namespaces of the running container, to be entered in this order. */
+  /** `namespaces` has the namespaces of the running container, to be entered in this order. */
   readonly namespaces: readonly { readonly fd: number; readonly kind: "mnt" | "cgroup" }[];
 }
 
@@ -229,8 +232,9 @@ function limit(resource: number, soft: number, hard: number): Step[] {
 }
 
 /**
- * A read-only overlay of the image's layers on `directory`, and a detached copy of the wanted path in it. The working
- * directory must be that of the layers. The empty `directory` is the lowest layer, because an overlay needs two.
+ * Mounts a read-only overlay of the image's layers on `directory`, and makes a detached copy of the wanted path in it.
+ * The working directory must be that of the layers. The empty `directory` is the lowest layer, because an overlay needs
+ * two.
  */
 function openImage(image: ResolvedImageMount, directory: string): { steps: Step[]; mount: BindMount } {
   const options = overlayOptions([...image.layers, directory]);
@@ -253,7 +257,7 @@ function overlayOptions(layers: readonly string[], ...others: readonly string[])
   return options;
 }
 
-/** `onHost`: steps that run in the directory of the layers, while the host is still visible. */
+/** `onHost` has the steps that run in the directory of the layers, while the host is still visible. */
 function changeRoot(plan: ContainerPlan, onHost: readonly Step[]): Step[] {
   return [
     ...enterSession(plan),
@@ -396,7 +400,7 @@ const standardDevices: readonly DeviceNode[] = [
   { path: "/dev/tty", mode: 0o666, device: (5 << 8) | 0 },
 ].map((node) => ({ ...node, mode: node.mode | S_IFCHR }));
 
-/** All devices that a container without privileges may open. */
+/** Returns all devices that a container without privileges may open. */
 export const permittedDevices = (given: readonly DeviceNode[]): readonly DeviceNode[] => [...standardDevices, ...given];
 
 const deviceLinks = [

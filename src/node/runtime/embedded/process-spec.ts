@@ -7,7 +7,7 @@ import { buildProfileFilter } from "./seccomp/profile-filter.ts";
 import { type ProfileContext, readProfile } from "./seccomp/profile.ts";
 import { resolveUser } from "./users.ts";
 
-/** The part of an OCI image configuration that says how to run it. */
+/** `ImageProcessConfig` is the part of an OCI image configuration that says how to run it. */
 export interface ImageProcessConfig {
   readonly entrypoint: readonly string[];
   readonly cmd: readonly string[];
@@ -15,7 +15,7 @@ export interface ImageProcessConfig {
   readonly workingDirectory: string;
   readonly user: string;
   readonly stopSignal: string;
-  /** Paths of `VOLUME`. */
+  /** `volumes` has the paths of `VOLUME`. */
   readonly volumes?: readonly string[];
 }
 
@@ -25,7 +25,10 @@ export interface ProcessContext {
   readonly hostname: string;
   readonly passwd: string;
   readonly group: string;
-  /** The text of the profile that `config` names, and the machine. The field is absent if `config` names no profile. */
+  /**
+   * `seccompProfile` has the text of the profile that `config` names, and the machine. The field is absent if `config`
+   * names no profile.
+   */
   readonly seccompProfile?: { readonly text: string } & Omit<ProfileContext, "capabilities">;
 }
 

@@ -8,13 +8,16 @@ import type { ContainerState } from "./records.ts";
  */
 export type ControlRequest =
   | { readonly type: "create"; readonly sandboxId: string }
-  /** Takes over a sandbox of an earlier shim. Fails when its pause process has ended. Idempotent. */
+  /** Takes over a sandbox of an earlier shim. Fails when its pause process has ended. The call is idempotent. */
   | { readonly type: "adopt"; readonly sandboxId: string; readonly containerIds: readonly string[] }
   | { readonly type: "ping" };
 
 /** These requests go to the socket of a sandbox. All but `exec`, `attach` and `dial` may be repeated. */
 export type ShimRequest =
-  /** Answered by a StateEvent per known container, then one for each change, for as long as the connection is open. */
+  /**
+   * The answer is a StateEvent for each known container, then one for each change, for as long as the connection is
+   * open.
+   */
   | { readonly type: "watch" }
   | { readonly type: "start"; readonly containerId: string }
   /** The request is answered at once. `watch` reports the exit. */
@@ -44,7 +47,7 @@ export interface StateEvent {
   readonly state: ContainerState;
 }
 
-/** Last message of an exec or attach session. */
+/** `ExitEvent` is the last message of an exec or attach session. */
 export interface ExitEvent {
   readonly type: "exit";
   readonly exitCode: number;

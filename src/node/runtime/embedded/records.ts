@@ -12,15 +12,15 @@ export interface SandboxRecord {
   readonly id: string;
   readonly createdAtMs: number;
   readonly config: SandboxConfig;
-  /** The host's id of user 0, if the sandbox has users of its own. */
+  /** `hostId` is the host's id of user 0, if the sandbox has users of its own. */
   readonly hostId?: number;
   /** The flag is written when `runSandbox` has succeeded; a record without it is a leftover. */
   readonly ready: boolean;
   readonly stopped: boolean;
   readonly ips: readonly string[];
-  /** Pid of the process that holds the namespaces. Valid only while the sandbox's socket answers. */
+  /** `pausePid` is the pid of the process that holds the namespaces. Valid only while the sandbox's socket answers. */
   readonly pausePid?: number;
-  /** In the place of `pausePid` in sandboxes of version 0.1, each of which has a shim of its own. */
+  /** `shimPid` takes the place of `pausePid` in sandboxes of version 0.1, each of which has a shim of its own. */
   readonly shimPid?: number;
 }
 
@@ -39,10 +39,13 @@ export interface ContainerRecord {
   readonly stopSignal: number;
 }
 
-/** What the root file system needs besides the layers of the image. Paths are absolute and free of symbolic links. */
+/**
+ * `RootChanges` has what the root file system needs besides the layers of the image. Paths are absolute and free of
+ * symbolic links.
+ */
 export interface RootChanges {
   readonly directories: readonly DirectoryAttributes[];
-  /** Directories that exist and can be written, also in a read-only root. */
+  /** These directories exist and can be written, also in a read-only root. */
   readonly volumes: readonly string[];
 }
 
@@ -56,13 +59,13 @@ export interface DirectoryAttributes {
 export interface ResolvedImageMount {
   /** The layers have the same form as `ContainerRecord.layers`. */
   readonly layers: readonly string[];
-  /** Absolute within the image, and free of symbolic links. */
+  /** `path` is absolute within the image, and free of symbolic links. */
   readonly path: string;
   readonly isDirectory: boolean;
   readonly containerPath: string;
 }
 
-/** The process with all defaults resolved, as execve gets it. */
+/** `ProcessSpec` is the process with all defaults resolved, as execve gets it. */
 export interface ProcessSpec {
   readonly argv: readonly string[];
   /** An entry has the form `NAME=value`. */
@@ -72,11 +75,11 @@ export interface ProcessSpec {
   readonly capabilities: readonly Capability[];
   readonly noNewPrivileges: boolean;
   readonly seccomp: boolean;
-  /** `struct sock_filter[]` in base64. If it is absent, the default filter applies. */
+  /** `seccompFilter` is `struct sock_filter[]` in base64. If it is absent, the default filter applies. */
   readonly seccompFilter?: string;
 }
 
-/** The state of a container. The shim writes it atomically, also while no agent runs. */
+/** `ContainerState` is the state of a container. The shim writes it atomically, also while no agent runs. */
 export interface ContainerState {
   readonly state: "created" | "running" | "exited";
   readonly pid: number;
@@ -99,7 +102,7 @@ export const createdState: ContainerState = {
   message: "",
 };
 
-/** What the shim needs for a sandbox besides the records. */
+/** `ShimConfig` has what the shim needs for a sandbox besides the records. */
 export interface ShimConfig {
   readonly sandboxId: string;
   readonly directory: string;
@@ -111,7 +114,7 @@ export interface ShimConfig {
 
 export interface Paths {
   readonly directory: string;
-  /** On a tmpfs, because sockets and mounts do not survive a reboot. */
+  /** `runDirectory` is on a tmpfs, because sockets and mounts do not survive a reboot. */
   readonly runDirectory: string;
 }
 
@@ -134,7 +137,7 @@ export const containerStatePath = (paths: Paths, id: string) => join(containerPa
 export const shimSocketPath = (paths: Paths, id: string) => join(paths.runDirectory, `${id.slice(0, 32)}.sock`);
 export const shmPath = (paths: Paths, id: string) => join(paths.runDirectory, `${id.slice(0, 32)}.shm`);
 
-/** Path of a container's control group below the mount point of its hierarchy. */
+/** Returns the path of a container's control group below the mount point of its hierarchy. */
 export function containerCgroup(cgroupRoot: string, sandbox: SandboxConfig, containerId: string): string {
   return join(sandboxCgroup(cgroupRoot, sandbox), containerId);
 }

@@ -1,6 +1,6 @@
 /**
- * What pause processes and monitors have in common. Both are tiny programs that keep files open under fixed numbers, so
- * that a new shim can copy the files and go on where an old one has ended. Pure.
+ * Pause processes and monitors are both tiny programs that keep files open under fixed numbers, so that a new shim can
+ * copy the files and go on where an old one has ended.
  *
  * Each holds the only write end of a pipe, its lifeline. Nothing is written to it: its end is the event.
  */
@@ -11,11 +11,11 @@ import { keepNoFiles, step, stringList, type Step } from "./steps.ts";
 export const unplacedFdMin = 16;
 
 export interface ResidentPlan<Name extends string> {
-  /** The executable, open. */
+  /** `program` is an open descriptor of the executable. */
   readonly program: number;
   readonly argv: readonly string[];
   readonly files: Readonly<Record<Name, number | undefined>>;
-  /** The number that each of `files` gets. */
+  /** `places` has the number that each of `files` gets. */
   readonly places: Readonly<Record<Name, number>>;
 }
 

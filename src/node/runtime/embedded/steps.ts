@@ -24,7 +24,7 @@ export type Argument =
   | Uint8Array
   /** Words are passed as a pointer to 8-byte words, e.g. a structure, or an argv that ends with 0. */
   | { readonly words: readonly Argument[] }
-  /** The result of an earlier step, e.g. a file descriptor. */
+  /** This argument is the result of an earlier step, e.g. a file descriptor. */
   | { readonly resultOf: Step };
 
 export interface Step {
@@ -32,9 +32,9 @@ export interface Step {
   readonly args: readonly Argument[];
   /** The error message names the step with this text, e.g. `mount proc on /proc`. */
   readonly what: string;
-  /** Errors after which the program goes on … */
+  /** After these errors, the program goes on. */
   readonly tolerate?: readonly ErrnoName[];
-  /** … leaving out this many steps. After `clone`, the child leaves them out. */
+  /** After a tolerated error, this many steps are left out. After `clone`, the child leaves them out. */
   readonly skip?: number;
 }
 
@@ -56,7 +56,7 @@ export function mountAt(target: string, type: string, flags: number, data?: stri
   return [...directory(target), step("mount", `mount ${type} on ${target}`, [type, target, type, flags, data ?? 0])];
 }
 
-/** A detached file system. `mount` is the step whose result is its descriptor. */
+/** Makes a detached file system. `mount` is the step whose result is its descriptor. */
 export function newFileSystem(
   type: string,
   attributes: number,
@@ -99,7 +99,7 @@ export const pidMark = -1;
 
 export interface ForkOptions {
   readonly flags: number;
-  /** Descriptors that get the pid of the child: `statusFd` as a report, `pidFile` in its first four bytes. */
+  /** These descriptors get the pid of the child: `statusFd` as a report, `pidFile` in its first four bytes. */
   readonly tell?: { readonly statusFd: number; readonly pidFile: number | undefined } | undefined;
   /** Returns what the parent does then. It must end with an exit or an execve. */
   readonly parent: (pid: Argument) => readonly Step[];
@@ -117,7 +117,7 @@ export function fork({ flags, tell, parent }: ForkOptions): Step[] {
   } satisfies Step;
   const steps = [
     ...(tell?.pidFile === undefined ? [] : [step("pwrite64", "record the pid", [tell.pidFile, pid, 4, 0])]),
-    // EPIPE: the shim has ended.
+    // EPIPE means that the shim has ended.
     ...(tell ? [step("write", "report the pid", [tell.statusFd, report, report.byteLength], ["EPIPE"])] : []),
     ...parent({ resultOf: clone }),
   ];

@@ -1,5 +1,5 @@
 /**
- * Pods with users of their own (`hostUsers: false`): user 0 of the pod is an ordinary user of the node (KEP-127). Pure.
+ * In a pod with users of its own (`hostUsers: false`), user 0 is an ordinary user of the node (KEP-127).
  *
  * On disk, files of volumes and images belong to the users whom the container sees; the mounts translate. Only the
  * changed files of a container belong to the users of the node.
@@ -9,21 +9,22 @@ import { step, type Step } from "./steps.ts";
 
 export interface UserNamespace {
   readonly namespace: number;
-  /** The host's id of user 0 and group 0. Those up to 65,535 follow it. */
+  /** `hostId` is the host's id of user 0 and group 0. Those up to 65,535 follow it. */
   readonly hostId: number;
 }
 
 export const idsPerSandbox = 65_536;
 
 /**
- * The range that systemd's documentation of user ids leaves to others, below 2^31: distributions give ranges to people
- * and to systemd from below it.
+ * `firstId` is the range that systemd's documentation of user ids leaves to others, below 2^31: distributions give
+ * ranges to people and to systemd from below it.
  */
 const firstId = 0x7000_0000;
 const blocks = (0x8000_0000 - firstId) / idsPerSandbox;
 
 /**
- * First id of a block that no sandbox has. It follows `last`, so that ids return late. Undefined when all are taken.
+ * Returns the first id of a block that no sandbox has, or undefined if all are taken. It follows `last`, so that ids
+ * return late.
  */
 export function nextHostId(taken: ReadonlySet<number>, last: number | undefined): number | undefined {
   const start = last === undefined ? 0 : (last - firstId) / idsPerSandbox + 1;
@@ -34,7 +35,7 @@ export function nextHostId(taken: ReadonlySet<number>, last: number | undefined)
   return undefined;
 }
 
-/** A line of /proc/<pid>/uid_map and gid_map. */
+/** Returns a line of /proc/<pid>/uid_map and gid_map. */
 export const idMap = (hostId: number): string => `0 ${hostId} ${idsPerSandbox}\n`;
 
 /** The process becomes root of the namespace. */

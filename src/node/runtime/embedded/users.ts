@@ -1,14 +1,14 @@
 /** Who a container's process is: resolves users and groups against the image's /etc/passwd and /etc/group. Pure. */
 
 export interface UserRequest {
-  /** `USER` of the image configuration: `uid`, `name`, `uid:gid`, `name:group` or empty. */
+  /** `imageUser` is the `USER` of the image configuration: `uid`, `name`, `uid:gid`, `name:group` or empty. */
   readonly imageUser: string;
   readonly runAsUser?: number | undefined;
   readonly runAsUserName?: string | undefined;
   readonly runAsGroup?: number | undefined;
   readonly supplementalGroups: readonly number[];
   readonly hasStrictGroups?: boolean | undefined;
-  /** Contents of the image's files; empty when it has none. */
+  /** `passwd` and `group` have the contents of the image's files, and are empty if it has none. */
   readonly passwd: string;
   readonly group: string;
 }
@@ -87,7 +87,7 @@ function parseGroup(text: string) {
   }));
 }
 
-/** Colon-separated lines whose third field is a number; damaged lines are skipped, as libc does. */
+/** Returns the colon-separated lines whose third field is a number; damaged lines are skipped, as libc does. */
 function records(text: string, fieldsMin: number): string[][] {
   return text
     .split("\n")

@@ -23,7 +23,7 @@ export class ImageArchive implements Disposable {
   readonly #path: string;
   readonly #temporary: string;
   readonly #entries: ReadonlyMap<string, ArchiveEntry>;
-  /** Docker's archives name layers by path. This adds the digests that their manifest lacks. */
+  /** Docker's archives name layers by path. `#aliases` adds the digests that their manifest lacks. */
   readonly #aliases = new Map<string, string>();
 
   private constructor(path: string, temporary: string) {
@@ -54,7 +54,7 @@ export class ImageArchive implements Disposable {
     throw malformed("neither manifest.json nor index.json is in the archive");
   }
 
-  /** A small blob by digest. */
+  /** Returns a small blob by digest. */
   async text(digest: string): Promise<string> {
     return (await this.#document(this.#blobPath(digest))).toString();
   }

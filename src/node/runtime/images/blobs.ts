@@ -8,7 +8,9 @@ import type { ImageStore } from "./store.ts";
 
 export type BlobDescriptor = Pick<Descriptor, "digest" | "size">;
 
-/** The blobs of one image that has no record yet. They are not collected until this object is disposed. */
+/**
+ * `BlobLease` has the blobs of one image that has no record yet. They are not collected until this object is disposed.
+ */
 export interface BlobLease extends Disposable {
   /** Returns whether the blob is there already. */
   holds(digest: string): boolean;

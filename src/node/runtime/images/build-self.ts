@@ -28,10 +28,10 @@ const textFiles: readonly (readonly [path: string, content: string])[] = [
 
 const directories = ["etc", "root", "usr/bin", "var", "run", "home"];
 
-/** Trusted root certificates, so that the binary can use TLS inside of containers. */
+/** With the trusted root certificates, the binary can use TLS inside of containers. */
 const certificateFile = "/etc/ssl/certs/ca-certificates.crt";
 
-/** The root file system as tar. The same binary and libraries give the same bytes on every machine. */
+/** Returns the root file system as tar. The same binary and libraries give the same bytes on every machine. */
 export function selfTar(binary: string): AsyncIterable<Uint8Array> {
   const files = new Map([["/usr/bin/agent", realpathSync(binary)], ...collectLibraries(binary)]);
   if (existsSync(certificateFile)) files.set(certificateFile, realpathSync(certificateFile));
@@ -51,7 +51,10 @@ function copyOf(source: string, name: string): NewEntry {
   return { type: "file", name, size, mode: mode & 0o111 ? 0o755 : 0o644, read: () => Bun.file(source).stream() };
 }
 
-/** Path in the image → file of the host. Both are equal, because the same linker searches the same directories. */
+/**
+ * Maps a path in the image to a file of the host. Both are equal, because the same linker searches the same
+ * directories.
+ */
 function collectLibraries(binary: string): Map<string, string> {
   const found = new Map<string, string>();
   const queue = [realpathSync(binary)];

@@ -1,7 +1,7 @@
 /** The Dockerfile instructions that `docker import --change` takes, applied to the configuration of an image. Pure. */
 import { defaultPath } from "#lib/linux/index.ts";
 
-/** The field `config` of an OCI image configuration. */
+/** `RunConfig` is the field `config` of an OCI image configuration. */
 export interface RunConfig {
   readonly Entrypoint?: readonly string[];
   readonly Cmd?: readonly string[];
@@ -16,7 +16,7 @@ export interface RunConfig {
 
 type Instruction = (rest: string, config: RunConfig) => RunConfig;
 
-/** A mistake in one instruction. */
+/** Reports a mistake in one instruction. */
 class ChangeError extends Error {}
 
 const instructions: Readonly<Record<string, Instruction>> = {
@@ -76,7 +76,7 @@ function jsonListOf(text: string): readonly string[] | undefined {
   }
 }
 
-/** `a=1 b="two words"`, or the older form `a all the rest`. */
+/** Parses `a=1 b="two words"`, or the older form `a all the rest`. */
 function pairsOf(rest: string, config: RunConfig): readonly (readonly [string, string])[] {
   const words = wordsOf(rest, config);
   const [first = "", ...others] = words;

@@ -4,7 +4,7 @@ export interface ElfDependencies {
   /** `interpreter` is empty for a static binary. */
   readonly interpreter: string;
   readonly needed: readonly string[];
-  /** Directories of DT_RUNPATH or DT_RPATH, unexpanded. */
+  /** `runPath` has the directories of DT_RUNPATH or DT_RPATH, unexpanded. */
   readonly runPath: readonly string[];
 }
 

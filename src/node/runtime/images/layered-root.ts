@@ -8,12 +8,12 @@ import type { DirectoryAttributes } from "../embedded/records.ts";
 const linksMax = 40;
 
 export interface LayeredFile {
-  /** On the host, in the topmost layer that has it. */
+  /** `path` is on the host, in the topmost layer that has it. */
   readonly path: string;
   readonly stats: Stats;
 }
 
-/** Directories of the layers, topmost first. */
+/** The directories of the layers are ordered topmost first. */
 export class LayeredRoot {
   readonly #layers: readonly string[];
 
@@ -59,9 +59,9 @@ export class LayeredRoot {
 const inheritedMax = 200;
 
 /**
- * A layer with `tmp/file` but without an entry for `tmp` leaves that directory as it was. Layers are unpacked on their own,
- * so there it belongs to root and has the mode 755, which overlayfs would show. Returns the directories that differ.
- * `layers`: topmost first.
+ * A layer with `tmp/file` but without an entry for `tmp` leaves that directory as it was. Layers are unpacked on their
+ * own, so there it belongs to root and has the mode 755, which overlayfs would show. Returns the directories that
+ * differ. `layers` begins with the topmost one.
  */
 export function inheritedDirectories(
   layers: readonly { readonly path: string; readonly implied: readonly string[] }[],
@@ -87,7 +87,9 @@ export function inheritedDirectories(
     });
 }
 
-/** `hidden`: the layer hides the file in the layers below, by a whiteout, an opaque directory or another file. */
+/**
+ * `hidden` means that the layer hides the file in the layers below, by a whiteout, an opaque directory or another file.
+ */
 function findInLayer(layer: string, parts: readonly string[]): LayeredFile | "absent" | "hidden" {
   let path = layer;
   let isOpaque = false;

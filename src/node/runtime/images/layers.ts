@@ -6,7 +6,7 @@ import { type TarSource, Unpacker } from "./unpacker.ts";
 
 export interface Installation {
   readonly manifest: ImageManifest;
-  /** The text that has the digest `manifest.config`. */
+  /** `config` is the text that has the digest `manifest.config`. */
   readonly config: string;
   readonly record: Pick<ImageRecord, "repoTags" | "repoDigests" | "blobs" | "copiedTags">;
   readonly open: (layer: Descriptor) => Promise<ReadableStream<Uint8Array>>;
@@ -65,7 +65,7 @@ export class Layers {
     return id;
   }
 
-  /** One extraction per layer, however many images want it at once. */
+  /** Each layer is extracted once, however many images want it at once. */
   async #findOrExtract(source: LayerSource & { readonly diffId: string }, signal?: AbortSignal): Promise<PinnedLayer> {
     const { diffId } = source;
     for (;;) {

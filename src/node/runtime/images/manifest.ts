@@ -17,14 +17,14 @@ export interface ImageManifest {
 
 export interface ImageConfig {
   readonly diffIds: readonly string[];
-  /** The ports of `EXPOSE`, in ascending order. */
+  /** `tcpPorts` has the ports of `EXPOSE`, in ascending order. */
   readonly tcpPorts: readonly number[];
   readonly process: ImageProcessConfig;
 }
 
 export interface Platform {
   readonly os: string;
-  /** Go's names: `amd64`, `arm64`. */
+  /** `architecture` uses Go's names: `amd64`, `arm64`. */
   readonly architecture: string;
 }
 
@@ -69,7 +69,7 @@ export function parseManifest(text: string): ParsedManifest {
   };
 }
 
-/** The manifest for this machine. An index of one entry without a platform is taken as it is. */
+/** Returns the manifest for this machine. An index of one entry without a platform is taken as it is. */
 export function choosePlatform(
   manifests: readonly (Descriptor & { readonly platform: Platform | undefined })[],
   wanted: Platform,
@@ -81,7 +81,7 @@ export function choosePlatform(
   return fitting ?? (manifests.length === 1 && only?.platform === undefined ? only : undefined);
 }
 
-/** A manifest for blobs of the node. Their compression is not known, and the unpacker does not need it. */
+/** Returns a manifest for blobs of the node. Their compression is not known, and the unpacker does not need it. */
 export function formatManifest(image: {
   readonly config: Pick<Descriptor, "digest" | "size">;
   readonly layers: readonly Pick<Descriptor, "digest" | "size">[];

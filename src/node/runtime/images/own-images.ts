@@ -7,9 +7,12 @@ import type { RunConfig } from "./changes.ts";
 export interface OwnImages {
   /** The architecture of this machine has Go's name: `amd64`, `arm64`. */
   readonly architecture: string;
-  /** Archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that it held. */
+  /**
+   * Loads archives of `docker save` and OCI layouts, gzipped or not. Resolves with the names (or ids) that the archive
+   * held.
+   */
   load(path: string, options?: LoadOptions): Promise<readonly string[]>;
-  /** A plain root file system as tar. Resolves with the image id. */
+  /** Imports a plain root file system as tar. Resolves with the image id. */
   import(path: string, options: ImportOptions & LoadOptions): Promise<string>;
   /**
    * Builds `kubun.local/agent:latest` from the running (or given) binary and its libraries. Resolves with the image id.
@@ -25,18 +28,18 @@ export interface OwnImages {
   ): Promise<void>;
   /** Returns undefined for a text that is not the digest of a blob of this node. */
   blob(digest: string): Blob | undefined;
-  /** All `name:tag` of this node, in full form. */
+  /** Returns all `name:tag` of this node, in full form. */
   tags(): ReadonlyMap<string, TaggedImage>;
 }
 
 export interface OwnImage {
   /** The reference is in full form, such as `docker.io/library/web:1`. */
   readonly reference: string;
-  /** Digest of the configuration. */
+  /** `id` is the digest of the configuration. */
   readonly id: string;
-  /** The digest of the manifest, which has the digests of all other blobs. */
+  /** `digest` is the digest of the manifest, which has the digests of all other blobs. */
   readonly digest: string;
-  /** The size of the layers as they are transferred. */
+  /** `sizeBytes` is the size of the layers as they are transferred. */
   readonly sizeBytes: number;
 }
 

@@ -19,10 +19,10 @@ const tagPattern = /^\w[\w.-]{0,127}$/;
 export const digestPattern = /^sha256:[0-9a-f]{64}$/;
 const nameLengthMax = 255;
 
-/** The registry in names of images that no registry has. */
+/** `localRegistry` is the registry in names of images that no registry has. */
 export const localRegistry = "kubun.local";
 
-/** `web` → `docker.io/library/web:latest`. Undefined for a text that is no reference. */
+/** `web` → `docker.io/library/web:latest`. Returns undefined for a text that is no reference. */
 export function fullName(text: string): string | undefined {
   try {
     return formatReference(parseReference(text));
@@ -78,7 +78,7 @@ export function referenceName(reference: Reference): string {
   return `${reference.registry}/${reference.repository}`;
 }
 
-/** Full form; a digest wins over a tag, as it does in a pull. */
+/** Returns the full form; a digest wins over a tag, as it does in a pull. */
 export function formatReference(reference: Reference): string {
   const suffix = reference.digest === undefined ? `:${reference.tag ?? "latest"}` : `@${reference.digest}`;
   return referenceName(reference) + suffix;

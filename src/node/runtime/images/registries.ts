@@ -1,18 +1,18 @@
 /** Where images of a registry are pulled from: its mirrors, then the registry itself. Pure. */
 import { isLoopback, type Reference } from "./reference.ts";
 
-/** What k3s' `registries.yaml` says, with the content of the files that it names. */
+/** `Registries` has what k3s' `registries.yaml` says, with the content of the files that it names. */
 export interface Registries {
   /** The key is the registry's name in references, such as `docker.io`. `*` stands for all others. */
   readonly mirrors: Readonly<Record<string, Mirror>>;
-  /** By host, with its port if the URL has one. `*` stands for all others. */
+  /** The key is the host, with its port if the URL has one. `*` stands for all others. */
   readonly hosts: Readonly<Record<string, HostSettings>>;
   /** A registry that has mirrors is never asked itself. */
   readonly usesOnlyMirrors: boolean;
 }
 
 export interface Mirror {
-  /** URLs with the path of the API, such as `https://mirror.example.com/v2`. */
+  /** `endpoints` are URLs with the path of the API, such as `https://mirror.example.com/v2`. */
   readonly endpoints: readonly string[];
   /** The first pattern that matches changes the repository, for mirrors only. */
   readonly rewrites: readonly { readonly pattern: string; readonly replacement: string }[];
@@ -38,7 +38,7 @@ export interface HostTls {
 export const noRegistries: Registries = { mirrors: {}, hosts: {}, usesOnlyMirrors: false };
 
 export interface Endpoint {
-  /** The URL of the API, such as `https://registry-1.docker.io/v2`. */
+  /** `url` is the URL of the API, such as `https://registry-1.docker.io/v2`. */
   readonly url: string;
   readonly repository: string;
   /** A mirror names the registry that it stands for. Proxies of several registries expect it as `?ns=`. */
@@ -47,8 +47,8 @@ export interface Endpoint {
 }
 
 /**
- * The endpoints in the order in which they are tried. `pullSecret` is of a pod. It is for the registry that the pod
- * names, so mirrors on other hosts never get it.
+ * Returns the endpoints in the order in which they are tried. `pullSecret` belongs to a pod. It is for the registry
+ * that the pod names, so mirrors on other hosts never get it.
  */
 export function endpointsOf(
   reference: Reference,
@@ -80,7 +80,9 @@ function apiUrlOf(registry: string): string {
   return `${isLoopback(registry) ? "http" : "https"}://${registry}/v2`;
 }
 
-/** `mirror.example.com:5000` → `https://mirror.example.com:5000/v2`. Undefined for a text that is no such URL. */
+/**
+ * `mirror.example.com:5000` → `https://mirror.example.com:5000/v2`. Returns undefined for a text that is no such URL.
+ */
 export function parseEndpoint(text: string): string | undefined {
   const whole = text.includes("://") ? text : `${isLoopback(text.split("/")[0]!) ? "http" : "https"}://${text}`;
   const url = URL.parse(whole);

@@ -21,8 +21,8 @@ const redirectsMax = 5;
 const documentBytesMax = 8 * 1024 * 1024;
 
 /**
- * Client for one pull from one endpoint. Keeps the token that the registry has issued. Rejects with RuntimeError
- * `ImageNotFound` or `ImagePullFailed`; the message does not name the image.
+ * A client serves one pull from one endpoint. It keeps the token that the registry has issued. It rejects with
+ * RuntimeError `ImageNotFound` or `ImagePullFailed`; the message does not name the image.
  */
 export class RegistryClient {
   readonly #options: RegistryClientOptions;
@@ -32,7 +32,7 @@ export class RegistryClient {
     this.#options = options;
   }
 
-  /** The unchanged bytes, because their digest identifies the manifest. */
+  /** Returns the unchanged bytes, because their digest identifies the manifest. */
   async manifest(tagOrDigest: string): Promise<Uint8Array> {
     return this.#read(await this.#get(`manifests/${tagOrDigest}`, { accept: manifestMediaTypes.join(", ") }));
   }

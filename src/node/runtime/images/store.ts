@@ -35,14 +35,14 @@ export interface ImageRecord {
   readonly id: string;
   readonly repoTags: readonly string[];
   readonly repoDigests: readonly string[];
-  /** Numbers of layer directories, lowest first. */
+  /** `layers` has the numbers of layer directories, lowest first. */
   readonly layers: readonly number[];
   readonly sizeBytes: number;
   readonly process: ImageProcessConfig;
   /** `tcpPorts` is absent in older records. */
   readonly tcpPorts?: readonly number[];
   readonly directories?: readonly DirectoryAttributes[];
-  /** Digests of the image's original files. None for an image from a registry. */
+  /** `blobs` has the digests of the image's original files. An image from a registry has none. */
   readonly blobs?: readonly string[];
   /** These tags of `repoTags` came from other nodes. */
   readonly copiedTags?: readonly string[];
@@ -51,7 +51,7 @@ export interface ImageRecord {
 export interface LayerRecord {
   readonly diffId: string;
   readonly bytes: number;
-  /** See `UntarResult`. */
+  /** `UntarResult` explains `impliedDirectories`. */
   readonly impliedDirectories?: readonly string[];
 }
 
@@ -60,7 +60,7 @@ export class ImageStore {
   readonly #directory: string;
   readonly #images = new Map<string, ImageRecord>();
   readonly #layers = new Map<string, { readonly number: number; readonly bytes: number }>();
-  /** Layers that a running pull needs and that no record names yet. */
+  /** `#pinned` has the layers that a running pull needs and that no record names yet. */
   readonly #pinned = new Map<number, number>();
   readonly #inUse: () => ReadonlySet<number>;
   readonly #deletions = new Set<Promise<void>>();
@@ -113,7 +113,7 @@ export class ImageStore {
     return this.list().find((image) => image.repoTags.includes(name) || image.repoDigests.includes(name));
   }
 
-  /** Full id or a prefix of at least 12 digits, with or without `sha256:`. */
+  /** `text` is a full id or a prefix of at least 12 digits, with or without `sha256:`. */
   findById(text: string): ImageRecord | undefined {
     const hex = text.replace(/^sha256:/, "");
     if (!/^[0-9a-f]{12,64}$/.test(hex)) return undefined;
@@ -125,7 +125,7 @@ export class ImageStore {
     return join(this.#directory, "layers", String(number));
   }
 
-  /** An empty directory on the same file system. */
+  /** Returns an empty directory on the same file system. */
   temporary(): string {
     const path = join(this.#directory, "tmp", this.#world.random.uuid());
     mkdirSync(path, { mode: 0o755 });
@@ -210,14 +210,16 @@ export class ImageStore {
     }
   }
 
-  /** A small file of the image. Empty when there is none. Symbolic links are followed within the image. */
+  /**
+   * Returns a small file of the image, or an empty text if there is none. Symbolic links are followed within the image.
+   */
   readFile(layers: readonly number[], path: string): string {
     const root = new LayeredRoot(layers.toReversed().map((number) => this.layerPath(number)));
     const file = root.find(root.resolve(path));
     return file?.stats.isFile() ? readSmallFile(file.path) : "";
   }
 
-  /** `layers`: lowest first. */
+  /** `layers` begins with the lowest one. */
   inheritedDirectories(layers: readonly number[]): readonly DirectoryAttributes[] {
     return inheritedDirectories(
       layers.toReversed().map((number) => ({

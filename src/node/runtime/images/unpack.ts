@@ -12,9 +12,9 @@ import { untar } from "./untar.ts";
 export type UnpackResult =
   | {
       readonly type: "ok";
-      /** Digest of the input as received. */
+      /** `digest` is the digest of the input as received. */
       readonly digest: string;
-      /** Digest of the uncompressed tar. */
+      /** `diffId` is the digest of the uncompressed tar. */
       readonly diffId: string;
       readonly compressedBytes: number;
       readonly bytes: number;

@@ -32,7 +32,10 @@ import { placeContent, type ReadEntry, readTar, type TarEntry } from "#lib/tar/i
 export interface UntarResult {
   readonly entries: number;
   readonly bytes: number;
-  /** Parents of entries that have no entry themselves, as absolute paths in the layer; the shallowest ones, if they are many. */
+  /**
+   * `impliedDirectories` has the parents of entries that have no entry themselves, as absolute paths in the layer; the
+   * shallowest ones, if they are many.
+   */
   readonly impliedDirectories: readonly string[];
 }
 

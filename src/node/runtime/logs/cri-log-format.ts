@@ -1,14 +1,14 @@
 /** One record of a CRI container log: `<rfc3339nano> stdout F content`. Pure. */
 import type { LogRecord } from "../types.ts";
 
-/** A part of the output of a process: the bytes from `start` up to `end`, which is not included. */
+/** `LogSpan` is a part of the output of a process: the bytes from `start` up to `end`, which is not included. */
 export interface LogSpan {
   readonly start: number;
   readonly end: number;
   readonly partial: boolean;
 }
 
-/** One record for each span of `output`. A process may print millions of lines, so they share one buffer. */
+/** Returns one record for each span of `output`. A process may print millions of lines, so they share one buffer. */
 export function encodeLogRecords(
   { time, stream }: Pick<LogRecord, "time" | "stream">,
   output: Uint8Array,
@@ -41,7 +41,7 @@ export function decodeLogRecord(line: Uint8Array): LogRecord | undefined {
   return { time, stream: stream as "stdout" | "stderr", content: line.slice(head.length), partial: tag === "P" };
 }
 
-/** RFC 3339 with nanoseconds out of milliseconds with a fraction. */
+/** Formats milliseconds with a fraction as RFC 3339 with nanoseconds. */
 export function formatLogTime(ms: number): string {
   const whole = Math.floor(ms);
   const nanoseconds = Math.floor((ms - whole) * 1e6);

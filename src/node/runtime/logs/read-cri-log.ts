@@ -72,7 +72,7 @@ function* follower(
   }
 }
 
-/** The file written right after `log`: `path.N` became `path.N+1`, so its neighbour is the next one. */
+/** Returns the file written right after `log`: `path.N` became `path.N+1`, so its neighbour is the next one. */
 function findSuccessor(path: string, log: OpenLog): string | undefined {
   if (log.is(path)) return undefined;
   for (let index = 1; index < rotatedFilesMax; index++) {
@@ -84,7 +84,7 @@ function findSuccessor(path: string, log: OpenLog): string | undefined {
   return path;
 }
 
-/** All files to read from, oldest first, positioned for the tail. */
+/** Returns all files to read from, oldest first, positioned for the tail. */
 function openHistory(path: string, tailLines: number | undefined) {
   const files = openAll(path);
   const current = files.find((file) => file.is(path));
@@ -146,7 +146,7 @@ class OpenLog {
     closeSync(this.#fd);
   }
 
-  /** Complete records from here to the end of the file; a torn last line is left for the next time. */
+  /** Yields the complete records from here to the end of the file; a torn last line is left for the next time. */
   *read(): Iterable<LogRecord> {
     const buffer = Buffer.alloc(chunkBytes);
     let rest: Uint8Array = new Uint8Array(0);

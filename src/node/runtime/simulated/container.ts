@@ -22,7 +22,7 @@ export class SimulatedContainer {
   /** The watchers are called after each log record and at the exit. */
   readonly #watchers = new Set<() => void>();
   #cancelExit: Cancel = () => undefined;
-  /** The time at which the pending stop ends the process. A later stop may bring it forward. */
+  /** `#endAtMs` is the time at which the pending stop ends the process. A later stop may bring it forward. */
   #endAtMs = Number.POSITIVE_INFINITY;
   #cancelEnd: Cancel = () => undefined;
 
@@ -94,7 +94,7 @@ export class SimulatedContainer {
     this.#onChange();
   }
 
-  /** SIGTERM, and SIGKILL after the grace period. Resolves when the process has ended. */
+  /** Sends SIGTERM, and SIGKILL after the grace period. Resolves when the process has ended. */
   async stop(graceMs: number): Promise<void> {
     const { stopDelayMs = 0, stopExitCode = 143 } = this.script;
     const nowMs = this.#clock.now();

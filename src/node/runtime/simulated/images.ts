@@ -50,7 +50,10 @@ export class SimulatedImages implements ImageService {
   }
 }
 
-/** 64 hexadecimal digits that depend on the text only. No real hash: this file must run in the simulator, without I/O. */
+/**
+ * Returns 64 hexadecimal digits that depend on the text only. They are no real hash, because this file must run in the
+ * simulator, without I/O.
+ */
 function digestOf(text: string): string {
   let state = 0x811c9dc5;
   const bytes = Array.from({ length: 32 }, (_, index) => {

@@ -10,9 +10,9 @@ export interface SimulatedRuntimeOptions {
   readonly sandboxScript?: (sandbox: SandboxConfig) => { readonly delayMs?: number; readonly error?: string };
   /** `registry` decides what `pull` finds. By default, every reference exists. */
   readonly registry?: (reference: string, auth: string | undefined) => PullScript;
-  /** Images that are present from the start. */
+  /** `images` has the images that are present from the start. */
   readonly images?: readonly string[];
-  /** The first two numbers of pod addresses; the last two count up. Default `10.42`. */
+  /** `addressPrefix` has the first two numbers of pod addresses; the last two count up. The default is `10.42`. */
   readonly addressPrefix?: string;
 }
 
@@ -24,9 +24,9 @@ export interface ContainerScript {
   readonly exitAfterMs?: number;
   readonly exitCode?: number;
   readonly exitReason?: string;
-  /** Log lines written at start. */
+  /** `output` has the log lines written at start. */
   readonly output?: readonly string[];
-  /** Time from SIGTERM to the exit; Infinity ignores SIGTERM until SIGKILL. Default 0. */
+  /** `stopDelayMs` is the time from SIGTERM to the exit; Infinity ignores SIGTERM until SIGKILL. The default is 0. */
   readonly stopDelayMs?: number;
   readonly stopExitCode?: number;
   /** The container uses this much while it runs. By default it uses nothing. */

@@ -6,7 +6,7 @@ import type { ExecAnswer } from "./scripts.ts";
 
 const newline = Uint8Array.of(10);
 
-/** A process that computes its output from its whole input; without input it runs at once. */
+/** Returns a process that computes its output from its whole input; without input it runs at once. */
 export function simulatedProcess(
   clock: Clock,
   hasInput: boolean,

@@ -6,7 +6,7 @@ import type { SimulatedContainer } from "./container.ts";
 export interface SimulatedUse {
   readonly memoryBytes?: number;
   readonly processes?: number;
-  /** The size of files and logs on the disk. */
+  /** `bytes` is the size of files and logs on the disk. */
   readonly bytes?: number;
   readonly inodes?: number;
 }

@@ -7,11 +7,11 @@ import { closeSync, openSync, readSync } from "node:fs";
 const buffer = Buffer.alloc(64 * 1024);
 
 export class OpenFiles {
-  /** `undefined`: the file does not exist. */
+  /** `undefined` means that the file does not exist. */
   #open = new Map<string, number | undefined>();
   #before = new Map<string, number | undefined>();
 
-  /** "" for a file that does not exist, or not any more. */
+  /** Returns "" for a file that does not exist, or not any more. */
   read = (path: string): string => {
     let fd = this.#open.get(path);
     if (fd === undefined && !this.#open.has(path)) {
@@ -27,7 +27,7 @@ export class OpenFiles {
     }
   };
 
-  /** Call it between two rounds of reading: closes the files that the last round has not read. */
+  /** Call `nextRound` between two rounds of reading: closes the files that the last round has not read. */
   nextRound(): void {
     for (const fd of this.#before.values()) if (fd !== undefined) closeSync(fd);
     this.#before = this.#open;

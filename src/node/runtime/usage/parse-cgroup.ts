@@ -8,7 +8,7 @@ export function parseUsage(version: 1 | 2, read: ReadGroupFile): Omit<ResourceUs
   return version === 1 ? parseVersion1(read) : parseVersion2(read);
 }
 
-/** CPU time alone, for groups whose other numbers are not needed. */
+/** Reads the CPU time alone, for groups whose other numbers are not needed. */
 export function parseCpuNs(version: 1 | 2, read: ReadGroupFile): number | undefined {
   const text = version === 1 ? read("cpuacct", "cpuacct.usage") : read("cpu", "cpu.stat");
   if (text === "") return undefined;
@@ -103,7 +103,7 @@ function throttling(text: string, throttledNs: number): Pick<CpuUsage, "throttli
   return { throttling: { periods, throttledPeriods: field(text, "nr_throttled"), throttledNs } };
 }
 
-/** `8:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=0 dios=0` for each disk. */
+/** Parses `8:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=0 dios=0` for each disk. */
 function parseIoStat(text: string): readonly DiskUsage[] {
   return text.split("\n").flatMap((line) => {
     const [device = "", ...rest] = line.split(" ");
@@ -116,7 +116,7 @@ function parseIoStat(text: string): readonly DiskUsage[] {
   });
 }
 
-/** `some avg10=0.00 avg60=0.00 avg300=0.00 total=123`, and a line for `full`. */
+/** Parses `some avg10=0.00 avg60=0.00 avg300=0.00 total=123`, and a line for `full`. */
 function parsePressure(text: string): Pressure | undefined {
   const some = /^some .*total=(\d+)/m.exec(text)?.[1];
   if (some === undefined) return undefined;
@@ -127,7 +127,7 @@ const countLines = (text: string): number => text.split("\n").length - 1;
 
 const field = (text: string, name: string): number => optionalField(text, name) ?? 0;
 
-/** The number after a name at the beginning of a line. */
+/** Returns the number after a name at the beginning of a line. */
 function optionalField(text: string, name: string): number | undefined {
   const prefix = `${name} `;
   const start = text.startsWith(prefix) ? 0 : text.indexOf(`\n${prefix}`) + 1;

@@ -22,7 +22,7 @@ function trafficAt(numbers: readonly number[], start: number): TrafficCount {
   return { bytes, packets, errors, dropped };
 }
 
-/** The pod's end of a pair of devices, from the counters of the host's end. */
+/** Returns the pod's end of a pair of devices, from the counters of the host's end. */
 export const otherEnd = ({ received, sent }: NetworkUsage, device: string): NetworkUsage => ({
   device,
   received: sent,

@@ -8,7 +8,7 @@ export interface ResourceUsage {
   readonly disks: readonly DiskUsage[];
   readonly processes: number;
   readonly threads: number;
-  /** `pressure` says how long processes have waited for a resource. Absent without PSI. */
+  /** `pressure` says how long processes have waited for a resource. It is absent without PSI. */
   readonly pressure?: Readonly<Record<"cpu" | "memory" | "io", Pressure>>;
 }
 
@@ -22,7 +22,7 @@ export interface CpuUsage {
 
 export interface MemoryUsage {
   readonly usageBytes: number;
-  /** Without files that have not been used for some time, which the kernel can drop. */
+  /** `workingSetBytes` leaves out files that have not been used for some time, which the kernel can drop. */
   readonly workingSetBytes: number;
   readonly peakBytes: number;
   readonly rssBytes: number;
@@ -55,7 +55,7 @@ export interface Pressure {
 }
 
 export interface NetworkUsage {
-  /** Name of the device where the traffic was counted, as the pod or the node sees it. */
+  /** `device` is the name of the device where the traffic was counted, as the pod or the node sees it. */
   readonly device: string;
   readonly received: TrafficCount;
   readonly sent: TrafficCount;
@@ -70,7 +70,10 @@ export interface TrafficCount {
 
 export interface SandboxUsage {
   readonly sandboxId: string;
-  /** The time of all containers, also those that have ended. Undefined if they have no common control group. */
+  /**
+   * `cpuNs` is the time of all containers, also those that have ended. It is undefined if they have no common control
+   * group.
+   */
   readonly cpuNs: number | undefined;
   /** `network` is undefined with the node's network. */
   readonly network: NetworkUsage | undefined;
@@ -79,6 +82,6 @@ export interface SandboxUsage {
 }
 
 export interface ContainerUsage extends ResourceUsage {
-  /** Path of the control group, below the mount point of its hierarchy. */
+  /** `cgroup` is the path of the control group, below the mount point of its hierarchy. */
   readonly cgroup: string;
 }

@@ -10,9 +10,9 @@ export interface MeasuredSandbox {
   readonly sandboxId: string;
   /** `cgroup` is undefined if its containers have no common control group. */
   readonly cgroup: string | undefined;
-  /** The host's end of the pod's network device. Undefined with the node's network. */
+  /** `device` is the host's end of the pod's network device. It is undefined with the node's network. */
   readonly device: string | undefined;
-  /** Control group of each running container, by id. */
+  /** `containers` has the control group of each running container, by id. */
   readonly containers: ReadonlyMap<string, string>;
 }
 

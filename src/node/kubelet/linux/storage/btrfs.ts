@@ -4,7 +4,7 @@ import { basename, dirname } from "node:path/posix";
 import { controlDirectory, withDirectory } from "./directory-calls.ts";
 
 const magic = 0x9123683e;
-/** The inode of the top directory of each subvolume. */
+/** `rootInode` is the inode of the top directory of each subvolume. */
 const rootInode = 256;
 const requests = { snapshot: 0x50009401, create: 0x5000940e, destroy: 0x5000940f, limit: 0x8030942b } as const;
 const limitReferenced = 1n;
@@ -17,7 +17,7 @@ export function createSubvolume(path: string): void {
   controlDirectory(dirname(path), requests.create, volumeArguments(path, 0));
 }
 
-/** Atomic, and on disk when it returns. */
+/** The snapshot is atomic, and is on disk when the function returns. */
 export function snapshot(from: string, to: string): void {
   withDirectory(from, (source) => controlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source)));
 }
@@ -30,7 +30,7 @@ export function destroySubvolume(path: string): boolean {
   return false;
 }
 
-/** -1: no limit. Returns why the limit is not enforced, if it is not. */
+/** A size of -1 means no limit. Returns why the limit is not enforced, if it is not. */
 export function limitSubvolume(path: string, sizeBytes: number): string | undefined {
   // struct btrfs_ioctl_qgroup_limit_args; the qgroup 0 is that of the subvolume.
   const limit = BigInt64Array.of(0n, limitReferenced, BigInt(sizeBytes), 0n, 0n, 0n);

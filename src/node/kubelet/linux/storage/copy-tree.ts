@@ -26,7 +26,7 @@ const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
 const attributeBytesMax = 65_536;
 
-/** `to`: an empty directory on the same file system, which no other process can enter. */
+/** `to` is an empty directory on the same file system, which no other process can enter. */
 export function copyTree(from: string, to: string): void {
   copyEntry(Buffer.from(from), Buffer.from(to), { links: new Map(), isRoot: true });
 }

@@ -12,7 +12,7 @@ export function withDirectory<T>(path: string, use: (fd: number) => T): T {
   }
 }
 
-/** ioctl(2). False after one of the `tolerated` errors. */
+/** Calls ioctl(2). Returns false after one of the `tolerated` errors. */
 export function controlDirectory(
   path: string,
   request: number,

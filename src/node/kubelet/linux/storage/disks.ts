@@ -5,7 +5,7 @@ import { defaultPath } from "#lib/linux/index.ts";
 import { parseMountOptions } from "../../storage/mount-options.ts";
 import type { Disk } from "../../storage/storage-host.ts";
 
-/** The exit code of `blkid` for a device without a signature. */
+/** `nothingFound` is the exit code of `blkid` for a device without a signature. */
 const nothingFound = 2;
 
 /** Formats the device only if `blkid` finds no signature of any kind on it. */

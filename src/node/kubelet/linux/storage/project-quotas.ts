@@ -54,7 +54,7 @@ function isInUse(path: string, project: number): boolean {
   return controlQuota(path, { command: commands.get, project }, quota) >= 0 && quota.subarray(0, 6).some(Boolean);
 }
 
-/** struct fsxattr: flags, two other fields, the project, and more. */
+/** Reads a struct fsxattr, which has the flags, two other fields, the project, and more. */
 function readAttributes(path: string): Uint32Array {
   const fields = new Uint32Array(7);
   controlDirectory(path, attributes.get, new Uint8Array(fields.buffer));

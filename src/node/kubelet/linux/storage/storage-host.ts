@@ -21,7 +21,7 @@ const answerTimeoutMs = 10_000;
 /** A process that waits for a server may end only when the server is back, even after SIGKILL. */
 const killTimeoutMs = 2_000;
 
-/** `agentCommand`: starts this program. Without it the calls are made in this process, and have no time limit. */
+/** `agentCommand` starts this program. Without it the calls are made in this process, and have no time limit. */
 export function createStorageHost(agentCommand?: readonly string[]): StorageHost {
   const run = (agentCommand ? runner(agentCommand) : runHere) as Run;
   const isMounted = async (path: string) => (await mountPointsBelow(path)).length > 0;

@@ -4,7 +4,9 @@ import type { Logger } from "#lib/base/index.ts";
 import { RequestError } from "../request-error.ts";
 import type { Reviews, User } from "./reviews.ts";
 
-/** Whom the client certificate of a connection names. Undefined without a certificate. */
+/**
+ * A `Peer` is the identity that the client certificate of a connection names. It is undefined without a certificate.
+ */
 export type Peer =
   | { readonly type: "apiServer" }
   | {
@@ -16,7 +18,7 @@ export type Peer =
     }
   | undefined;
 
-/** A subresource of `nodes`, as in the rules of RBAC. */
+/** `Subresource` is a subresource of `nodes`, as in the rules of RBAC. */
 export type Subresource = "configz" | "healthz" | "images" | "log" | "metrics" | "pods" | "proxy" | "stats";
 
 const verbs: Readonly<Record<string, string>> = {

@@ -18,7 +18,7 @@ export interface ReviewsOptions {
   readonly nodeName: string;
 }
 
-/** Upstream's defaults: `cacheTTL`, `cacheAuthorizedTTL` and `cacheUnauthorizedTTL`. */
+/** These times are upstream's defaults of `cacheTTL`, `cacheAuthorizedTTL` and `cacheUnauthorizedTTL`. */
 const tokenMs = 2 * 60_000;
 const allowedMs = 5 * 60_000;
 const refusedMs = 30_000;
@@ -31,7 +31,7 @@ const questionsMax = 16;
 export class Reviews {
   readonly #options: ReviewsOptions;
   readonly #questions = new Semaphore(questionsMax);
-  /** `null`: the token is invalid. */
+  /** `null` means that the token is invalid. */
   readonly #users: LoadingCache<User | null>;
   readonly #decisions: LoadingCache<boolean>;
 

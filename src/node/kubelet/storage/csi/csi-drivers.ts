@@ -13,7 +13,7 @@ import type { PluginInfo } from "../../plugins/registration-api.ts";
 import { type NodeInfo, nodeService } from "./node-api.ts";
 
 export interface CsiDriver {
-  /** Path of its socket. */
+  /** `endpoint` is the path of its socket. */
   readonly endpoint: string;
 }
 
@@ -142,7 +142,7 @@ export class CsiDrivers {
   }
 }
 
-/** The topology labels that the Node lacks. Throws if it has one with another value. */
+/** Returns the topology labels that the Node lacks. Throws if it has one with another value. */
 function labelsOf({ metadata: { labels = {} } }: Node, info: NodeInfo | undefined): Record<string, string> {
   const missing = (info?.topology?.segments ?? []).filter(({ key, value }) => labels[key] !== value);
   const other = missing.find(({ key }) => Object.hasOwn(labels, key));

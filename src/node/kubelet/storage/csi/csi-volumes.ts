@@ -51,7 +51,10 @@ export class CsiVolumes implements VolumePlugin {
   readonly #records: VolumeRecords;
   /** The key is the unique name of the volume. */
   readonly #locks = new KeyedLock();
-  /** Staging paths that this process has seen succeed. Records do not tell, because the machine may have restarted. */
+  /**
+   * `#staged` has the staging paths that this process has seen succeed. Records do not tell, because the machine may
+   * have restarted.
+   */
   readonly #staged = new Set<string>();
 
   constructor(options: CsiVolumesOptions) {
@@ -59,7 +62,7 @@ export class CsiVolumes implements VolumePlugin {
     this.#records = new VolumeRecords({ ...options, log: options.world.log });
   }
 
-  /** To be called before the Node's status is written, so that mounted volumes are never missing in it. */
+  /** Call `load` before the Node's status is written, so that mounted volumes are never missing in it. */
   async load(): Promise<void> {
     const { world, host, root } = this.#options;
     // The manifests of drivers mount these as host paths of the type `Directory`. A full disk must not prevent the start.

@@ -9,18 +9,18 @@ import { accessModes, nodeCapabilities, type VolumeCapability } from "./node-api
 export interface CsiFacts extends Omit<VolumeRequest, "signal"> {
   /** `object` is undefined for a driver without a CSIDriver. */
   readonly object: CSIDriver | undefined;
-  /** Numbers of `nodeCapabilities`. */
+  /** `capabilities` has the numbers of `nodeCapabilities`. */
   readonly capabilities: ReadonlySet<number>;
   /** `root` says where drivers expect the kubelet, usually `/var/lib/kubelet`. */
   readonly root: string;
-  /** `csiDigest` of `digestInputOf`. */
+  /** `digest` is the `csiDigest` of `digestInputOf`. */
   readonly digest: string;
 }
 
 export interface CsiPlan {
   readonly driver: string;
   readonly volumeHandle: string;
-  /** The name of the PersistentVolume, or of the inline volume. */
+  /** `name` is the name of the PersistentVolume, or of the inline volume. */
   readonly name: string;
   readonly needsAttachment: boolean;
   /** The path is empty if the volume is not staged. */
@@ -105,7 +105,7 @@ function accessModeOf(mode: PersistentVolumeAccessMode, countsWriters: boolean):
   return mode === "ReadWriteOncePod" ? accessModes.singleNodeSingleWriter : accessModes.singleNodeMultiWriter;
 }
 
-/** `fsGroupPolicy` (KEP-1682). A driver that takes the group as a mount option applies it itself (KEP-2317). */
+/** Follows `fsGroupPolicy` (KEP-1682). A driver that takes the group as a mount option applies it itself (KEP-2317). */
 function takesGroup({ volume, persistent, object, capabilities }: CsiFacts): boolean {
   const policy = object?.spec.fsGroupPolicy;
   if (policy === "None" || capabilities.has(nodeCapabilities.mountGroup)) return false;

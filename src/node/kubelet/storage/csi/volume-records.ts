@@ -12,7 +12,7 @@ export interface VolumeRecord {
   readonly volumeHandle: string;
   readonly driverName: string;
   readonly nodeName: string;
-  /** Name of the VolumeAttachment; empty if the volume needs none. */
+  /** `attachmentID` is the name of the VolumeAttachment. It is empty if the volume needs none. */
   readonly attachmentID: string;
   readonly volumeLifecycleMode: "Persistent" | "Ephemeral";
   readonly podUid: string;

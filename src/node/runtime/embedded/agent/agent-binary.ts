@@ -52,7 +52,7 @@ export function releaseBinary(runDirectory: string): void {
   rmSync(target, { force: true });
 }
 
-/** The sandbox's /dev/shm. */
+/** Mounts the sandbox's /dev/shm. */
 export function mountShm(path: string): void {
   mount({
     source: "shm",

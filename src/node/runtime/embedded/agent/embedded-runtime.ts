@@ -68,12 +68,15 @@ import { nextHostId } from "../user-namespace.ts";
 
 export interface EmbeddedRuntimeOptions {
   readonly world: World;
-  /** State, images and root file systems. */
+  /** `directory` holds state, images and root file systems. */
   readonly directory: string;
   /** `agentCommand` says how to run this program again, e.g. `["/usr/bin/agent"]` or `["bun", "cmd/agent/main.ts"]`. */
   readonly agentCommand: readonly string[];
   readonly network: PodNetwork;
-  /** Prefix of all control groups. By default there is none, so `kubepods` is at the top of each hierarchy. */
+  /**
+   * `cgroupRoot` is the prefix of all control groups. By default there is none, so `kubepods` is at the top of each
+   * hierarchy.
+   */
   readonly cgroupRoot?: string;
   /** Sockets and mounts; default below /run, by a hash of `directory`. */
   readonly runDirectory?: string;
@@ -81,7 +84,7 @@ export interface EmbeddedRuntimeOptions {
   readonly logSizeMax?: number;
   /** `logFilesMax` says how many files of a log there may be; default 5. */
   readonly logFilesMax?: number;
-  /** Mirrors and settings of registries. Called for each pull. */
+  /** Returns the mirrors and settings of registries. Each pull calls it. */
   readonly registries?: () => Registries;
 }
 
@@ -573,7 +576,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
 const logPath = (sandbox: Sandbox, { record }: ContainerEntry): string =>
   join(sandbox.record.config.logDirectory, record.config.logPath);
 
-/** The container's log and the rotated files of it. */
+/** Returns the container's log and the rotated files of it. */
 function logFiles(sandbox: Sandbox, entry: ContainerEntry): readonly string[] {
   return entry.record.config.logPath ? logFilesOf(logPath(sandbox, entry)) : [];
 }

@@ -5,7 +5,9 @@ import type { FoundImage } from "../../images/service.ts";
 import { type ImageMount, RuntimeError } from "../../types.ts";
 import { layersPath, type Paths, type ResolvedImageMount, type RootChanges } from "../records.ts";
 
-/** Topmost first. An overlay cannot have a layer twice, and the upper copy hides all of the lower one. */
+/**
+ * The topmost layer comes first. An overlay cannot have a layer twice, and the upper copy hides all of the lower one.
+ */
 export const layersOf = (image: FoundImage): readonly string[] => [...new Set(image.layers.map(String).toReversed())];
 
 const layeredRootOf = (paths: Paths, layers: readonly string[]) =>
@@ -19,7 +21,7 @@ export function rootChangesOf(paths: Paths, image: FoundImage): RootChanges {
 
 const volumesMax = 100;
 
-/** `layers`: topmost first. Layers never change, so the path needs no second check when it is mounted. */
+/** `layers` begins with the topmost one. Layers never change, so the path needs no second check when it is mounted. */
 export function resolveImageMount(paths: Paths, mount: ImageMount, layers: readonly string[]): ResolvedImageMount {
   const root = layeredRootOf(paths, layers);
   const path = root.resolve(mount.subPath);

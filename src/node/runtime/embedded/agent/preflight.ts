@@ -8,7 +8,7 @@ export interface HostFacts {
   readonly platform: string;
   readonly uid: number;
   readonly kernelRelease: string;
-  /** The text of /proc/filesystems. */
+  /** `fileSystems` is the text of /proc/filesystems. */
   readonly fileSystems: string;
   /** Names below /proc/self/ns. */
   readonly namespaces: readonly string[];

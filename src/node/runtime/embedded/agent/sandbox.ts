@@ -58,7 +58,7 @@ export interface ContainerEntry {
   state: ContainerState;
 }
 
-/** Pause between attempts to start a shim, e.g. while the machine has no memory left. */
+/** `reconnectMs` is the pause between attempts to start a shim, e.g. while the machine has no memory left. */
 const reconnectMs = 1_000;
 
 export class Sandbox {
@@ -170,7 +170,7 @@ export class Sandbox {
     this.#host.changed(this.id);
   }
 
-  /** Ends every process of the sandbox. Idempotent. */
+  /** Ends every process of the sandbox. The call is idempotent. */
   async end(): Promise<void> {
     if (this.live || existsSync(shimSocketPath(this.#host, this.id))) {
       try {
@@ -304,7 +304,7 @@ export class Sandbox {
   }
 }
 
-/** The host's settings, for a pod that has none of its own. */
+/** A pod that has no settings of its own gets those of the host. */
 function writeResolvConf(path: string, dns: DnsConfig): void {
   const { servers, searches, options } = dns;
   if (servers.length + searches.length + options.length === 0 && existsSync("/etc/resolv.conf")) {

@@ -121,7 +121,7 @@ export class ShimClient {
   }
 }
 
-/** Exit code of a process whose shim has ended. */
+/** `exitCodeLost` is the exit code of a process whose shim has ended. */
 const exitCodeLost = 137;
 
 function createSession(connection: Connection, stdin: boolean): ProcessSession {

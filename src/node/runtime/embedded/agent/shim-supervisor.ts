@@ -9,14 +9,14 @@ import { readJson, writeJson } from "../files.ts";
 import { ask, ConnectionLost } from "./shim-client.ts";
 
 interface ShimRecord extends ProcessIdentity {
-  /** See `originOf`. */
+  /** `originOf` explains `origin`. */
   readonly origin: string;
 }
 
 const pollMs = 5;
 /** A shim that is starting or retiring is killed after about this many polls. */
 const pollsMax = 30_000 / pollMs;
-/** Shims that one request may wear out. */
+/** One request may wear out this many shims. */
 const attemptsMax = 5;
 const missedChecksMax = 3;
 

@@ -1,5 +1,5 @@
 /**
- * The default seccomp filter: a deny list compiled to classic BPF. Pure.
+ * The default seccomp filter is a deny list compiled to classic BPF.
  *
  * It denies what reaches into the kernel or the host and no ordinary program needs. A rule is lifted when the container
  * was given the capability that the call is about, as other runtimes do.
@@ -71,12 +71,12 @@ const rules: readonly Rule[] = [
   { unless: "SYS_PTRACE", calls: ["kcmp", "process_madvise", "userfaultfd"] },
   // Keyrings have no namespace.
   { calls: ["add_key", "request_key", "keyctl"] },
-  // A way around the filter.
+  // These calls are a way around the filter.
   { calls: ["io_uring_setup", "io_uring_enter", "io_uring_register"] },
   { calls: ["uselib", "_sysctl", "sysfs", "ustat", "nfsservctl", "create_module", "get_kernel_syms", "query_module"] },
 ];
 
-/** All CLONE_NEW… bits. */
+/** The mask has all CLONE_NEW… bits. */
 const namespaceBits = 0x7e020000;
 const AF_VSOCK = 40;
 

@@ -104,7 +104,7 @@ function judgeRule({ verdict, conditions }: Rule, abi: Abi): readonly Instructio
   );
 }
 
-/** Each operator as a jump instruction, or as the opposite of one. */
+/** Each operator is a jump instruction, or the opposite of one. */
 const comparisons: Readonly<Record<Operator, readonly [jump: number, isOpposite: boolean]>> = {
   EQ: [JEQ, false],
   MASKED_EQ: [JEQ, false],

@@ -1,13 +1,13 @@
 /**
  * Reads a seccomp profile: the JSON of the OCI runtime specification (config-linux.md, "Seccomp"), with Docker's
- * additions `archMap`, `name`, `includes` and `excludes`. Pure.
+ * additions `archMap`, `name`, `includes` and `excludes`.
  */
 import { getKey, isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { Architecture } from "#lib/linux/index.ts";
 import { type Abi, abisOf, verdicts } from "./program.ts";
 
 export interface Profile {
-  /** The machine's own ABI, and those of its others that the profile names. */
+  /** `abis` has the machine's own ABI, and those of its others that the profile names. */
   readonly abis: readonly Abi[];
   readonly defaultVerdict: number;
   readonly rules: readonly Rule[];
@@ -21,10 +21,10 @@ export interface Rule {
 }
 
 export interface Condition {
-  /** The index of the argument, from 0 to 5. */
+  /** `index` is the index of the argument, from 0 to 5. */
   readonly index: number;
   readonly operator: Operator;
-  /** The mask, for `MASKED_EQ`. */
+  /** With `MASKED_EQ`, `value` is the mask. */
   readonly value: bigint;
   readonly valueTwo: bigint;
 }
@@ -32,12 +32,12 @@ export interface Condition {
 const operators = ["EQ", "NE", "LT", "LE", "GT", "GE", "MASKED_EQ"] as const;
 export type Operator = (typeof operators)[number];
 
-/** What `includes` and `excludes` ask about. */
+/** `ProfileContext` has what `includes` and `excludes` ask about. */
 export interface ProfileContext {
   readonly architecture: Architecture;
   /** The names have no `CAP_`. */
   readonly capabilities: readonly string[];
-  /** Such as `6.1.0-28-amd64`. */
+  /** `kernel` looks like `6.1.0-28-amd64`. */
   readonly kernel: string;
 }
 

@@ -5,7 +5,7 @@ import { type Architecture, systemCalls } from "#lib/linux/index.ts";
 const abis = ["x64", "x86", "arm64", "arm"] as const;
 export type Abi = (typeof abis)[number];
 
-/** The ABIs of the programs that a machine runs. The first is its own. */
+/** `abisOf` has the ABIs of the programs that a machine runs. The first is its own. */
 export const abisOf: Readonly<Record<Architecture, readonly Abi[]>> = { x64: ["x64", "x86"], arm64: ["arm64", "arm"] };
 /** The numbers come from <linux/audit.h>. */
 const auditNumbers: Readonly<Record<Abi, number>> = {
@@ -69,8 +69,8 @@ export const ifEqual = (value: number, then: readonly Instruction[]): readonly I
     : [[JEQ, 1, 0, value], [JUMP, 0, 0, then.length], ...then];
 
 /**
- * The filter as bytes of `struct sock_filter[]`. The instructions of `judge` begin with the number of the call loaded,
- * and must return. Calls of other ABIs fail with ENOSYS.
+ * Returns the filter as bytes of `struct sock_filter[]`. The instructions of `judge` begin with the number of the call
+ * loaded, and must return. Calls of other ABIs fail with ENOSYS.
  */
 export function buildFilter(known: readonly Abi[], judge: (abi: Abi) => readonly Instruction[]): Uint8Array {
   const refuseX32: readonly Instruction[] = [[JGE, 0, 1, x32Bit], returning(ENOSYS)];

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type DeviceMapping, RuntimeError } from "../../types.ts";
 import type { DeviceNode } from "../plan.ts";
 
-/** All devices of the host, for privileged containers. */
+/** Returns all devices of the host, for privileged containers. */
 export function hostDevices(): readonly DeviceNode[] {
   const left = new Set(["pts", "shm", "mqueue", "fd", "ptmx", "console"]);
   const found: DeviceNode[] = [];

@@ -5,7 +5,7 @@ import { dialLoopback } from "../../dial-loopback.ts";
 import type { Connection } from "../connection.ts";
 import { streams } from "../protocol.ts";
 
-/** `pause`: a pidfd of a process in the sandbox's network. */
+/** `pause` is a pidfd of a process in the sandbox's network. */
 export async function serveDial(connection: Connection, pause: number, port: number): Promise<void> {
   let tail: Promise<void> = Promise.resolve();
   let writer: BufferedWriter | undefined;

@@ -13,7 +13,7 @@ export function bootTimeMs(): number {
   return Number.parseFloat(readFileSync("/proc/uptime", "utf8")) * 1_000;
 }
 
-/** A descriptor that becomes readable when the fence ends. It never does before the first `extendFence`. */
+/** Returns a descriptor that becomes readable when the fence ends. It never does before the first `extendFence`. */
 export function createFence(): number {
   return systemCall("timerfd_create", "create fence", CLOCK.BOOTTIME, O.CLOEXEC);
 }

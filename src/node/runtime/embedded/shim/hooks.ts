@@ -16,7 +16,7 @@ import { type ChildTable, closeAll, openPipes } from "./shim-process.ts";
 const ociVersion = "1.2.0";
 const timeoutMsMax = 60_000;
 
-/** Two pipes by which the container's process and the shim wait for each other. */
+/** The container's process and the shim wait for each other by two pipes. */
 export interface HookGate {
   /** The child writes to the first descriptor when its mounts are complete, and goes on when the second is readable. */
   readonly child: readonly [ready: number, go: number];
@@ -32,7 +32,7 @@ export interface HookOptions {
   readonly children: ChildTable;
   readonly pause: Pause;
   readonly containerId: string;
-  /** State of the container in OCI's form. `root` is its root file system. */
+  /** The fields give the state of the container in OCI's form. `root` is its root file system. */
   readonly directory: string;
   readonly hooks: readonly ContainerHook[];
 }

@@ -14,7 +14,7 @@ export interface LogWriterOptions {
   readonly sizeMax: number;
   /** Rotated files `<path>.1` (newest) to `<path>.<filesMax - 1>` are kept. */
   readonly filesMax: number;
-  /** RFC 3339 with nanoseconds. */
+  /** Returns the time in the format of RFC 3339, with nanoseconds. */
   readonly now: () => string;
 }
 
@@ -104,7 +104,9 @@ export class LogWriter {
   }
 }
 
-/** All of `bytes` or nothing: a torn record would spoil the next one. `size`: length of the file before. */
+/**
+ * Writes all of `bytes` or nothing: a torn record would spoil the next one. `size` is the length of the file before.
+ */
 function writeWhole(fd: number, bytes: Uint8Array, size: number): void {
   try {
     for (let offset = 0; offset < bytes.byteLength;) offset += writeSync(fd, bytes, offset);

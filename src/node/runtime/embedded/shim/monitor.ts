@@ -30,10 +30,10 @@ export interface MonitorStart {
   readonly paths: Paths;
   readonly container: ContainerRecord;
   readonly pause: Pause;
-  /** An open descriptor of `monitorProgram`. */
+  /** `program` is an open descriptor of `monitorProgram`. */
   readonly program: number;
   readonly streams: Streams;
-  /** New namespaces of the monitor's child, and a PID namespace that it joins. */
+  /** The monitor's child gets these new namespaces, and may join a PID namespace. */
   readonly cloneFlags: number;
   readonly pidNamespace: number | undefined;
   /** Returns what the child does, and the descriptors that it needs for that. */
@@ -46,7 +46,7 @@ export interface MonitorStart {
 type OwnFiles = Readonly<Record<"record" | "lifeline" | "release", number>>;
 
 export class Monitor {
-  /** The pid of the container's process. It is not reused before `release`. */
+  /** `pid` is the pid of the container's process. It is not reused before `release`. */
   readonly pid: number;
   readonly startedAtMs: number;
   /** The caller closes them. */
@@ -149,7 +149,7 @@ async function run(start: MonitorStart, own: OwnFiles, lifelineEnd: number): Pro
   writeSync(own.record, Float64Array.of(startedAtMs), 0, 8, layout.startedAtMs);
 }
 
-/** The streams that the monitor keeps open. With `stdinOnce`, the input must end when the shim closes it. */
+/** Returns the streams that the monitor keeps open. With `stdinOnce`, the input must end when the shim closes it. */
 function keptStreams({ config }: ContainerRecord, { stdin, stdout, stderr }: Omit<Streams, "terminal">) {
   const keepsInput = config.tty || (config.stdin && !config.stdinOnce);
   return { stdout, stderr: config.tty ? undefined : stderr, stdin: keepsInput ? stdin : undefined };

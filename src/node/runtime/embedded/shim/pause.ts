@@ -13,11 +13,11 @@ import { closeAll, startFailure } from "./shim-process.ts";
 import { type SpawnOptions, spawnProgram } from "./spawn.ts";
 
 export class Pause {
-  /** A pidfd. */
+  /** `handle` is a pidfd. */
   readonly handle: number;
   readonly lifeline: number;
   readonly fence: number;
-  /** The PID namespace, if the containers share one. */
+  /** `pidNamespace` is the PID namespace, if the containers share one. */
   readonly pidNamespace: number | undefined;
   /** If `users` is absent, the sandbox has the users of the host. */
   readonly users: UserNamespace | undefined;
@@ -85,7 +85,7 @@ export class Pause {
     this.ended = endOfPipe(lifeline);
   }
 
-  /** The same program, run inside of the sandbox. Its steps may use the files of this object. */
+  /** Returns the same program, run inside of the sandbox. Its steps may use the files of this object. */
   inside({ cloneFlags, files, steps }: SpawnOptions): SpawnOptions {
     return {
       cloneFlags,

@@ -79,7 +79,10 @@ function endOfTurn(chunk: Uint8Array, start: number): number {
   return end;
 }
 
-/** Delay before the next attempt when a terminal's input queue is full. The kernel does not signal when it has room. */
+/**
+ * `terminalRetryMs` is the delay before the next attempt when a terminal's input queue is full. The kernel does not
+ * signal when it has room.
+ */
 const terminalRetryMs = 10;
 
 export class InputPump {

@@ -108,7 +108,7 @@ export class ShimContainer {
   #log: LogWriter | undefined;
   #input: InputPump | undefined;
   #controller: number | undefined;
-  /** Defined while signals may be sent to it. */
+  /** `#pid` is defined while signals may be sent to the process. */
   #pid: number | undefined;
   #killTimer: ReturnType<typeof setTimeout> | undefined;
   #killAt = Infinity;
@@ -121,7 +121,7 @@ export class ShimContainer {
     this.#cgroup = containerCgroup(context.config.cgroupRoot, context.sandbox.config, record.id);
   }
 
-  /** Idempotent; a second caller waits for the first. */
+  /** The call is idempotent. A second caller waits for the first. */
   start(): Promise<void> {
     if (this.state.state !== "created") return Promise.resolve();
     this.starting ??= this.#start();
@@ -147,7 +147,9 @@ export class ShimContainer {
     this.starting = this.#destroyCgroup().then(() => this.#recordExit({ ...unknownExit, finishedAtMs: Date.now() }));
   }
 
-  /** For the end of the pause process, at which the monitor kills the container. Resolves when the exit is recorded. */
+  /**
+   * Handles the end of the pause process, at which the monitor kills the container. Resolves when the exit is recorded.
+   */
   async end(): Promise<void> {
     this.#isEnding = true;
     if (this.starting && this.state.state === "created") await this.#destroyCgroup();
@@ -251,7 +253,7 @@ export class ShimContainer {
     );
   }
 
-  /** The PID namespace of the target container, if there is one. */
+  /** Returns the PID namespace of the target container, if there is one. */
   #openTarget(opened: number[]): number | undefined {
     const { targetContainerId } = this.record.config;
     if (targetContainerId === undefined || this.#context.sandbox.config.hostPid) return undefined;
@@ -420,7 +422,7 @@ export class ShimContainer {
     if (cgroups) await destroyCgroup(cgroups, this.#cgroup);
   }
 
-  /** Stop signal now, SIGKILL when the grace has passed. An earlier deadline wins over a later one. */
+  /** Sends the stop signal now, and SIGKILL when the grace has passed. An earlier deadline wins over a later one. */
   stop(graceMs: number): void {
     if (this.#pid === undefined) return;
     if (graceMs <= 0) return this.#signal(signals.SIGKILL);
@@ -540,14 +542,14 @@ function asStartFailed(error: unknown): RuntimeError {
   return new RuntimeError("StartFailed", error instanceof Error ? error.message : String(error), error);
 }
 
-/** The exit codes of a shell: 127 for a missing command, 126 for one that cannot be executed. */
+/** Returns the exit codes of a shell: 127 for a missing command, 126 for one that cannot be executed. */
 function exitCodeOfFailure({ cause }: RuntimeError): number {
   const code = (cause as { readonly code?: string } | undefined)?.code;
   if (code === "ENOENT") return 127;
   return code === "EACCES" || code === "ENOEXEC" || code === "EISDIR" ? 126 : 128;
 }
 
-/** Such as /dev/null over a file of the image, or /dev/urandom in the place of /dev/random. */
+/** Examples are /dev/null over a file of the image, or /dev/urandom in the place of /dev/random. */
 const isHostDevice = ({ hostPath }: Mount): boolean => `${hostPath}/`.startsWith("/dev/");
 
 function cloneSource({ hostPath, isResolved }: Mount, attributes: MountAttributes): number {

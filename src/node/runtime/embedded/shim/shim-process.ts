@@ -16,7 +16,7 @@ export interface Streams {
 }
 
 export interface Stdio extends Streams {
-  /** The child's descriptors 0, 1, 2, …. The shim closes its copies after the start. */
+  /** `child` has the child's descriptors 0, 1, 2, …. The shim closes its copies after the start. */
   readonly child: readonly [number, number, number];
 }
 
@@ -70,10 +70,10 @@ export function startFailure({ step, errno }: StepFailure, command: string): Run
   return new RuntimeError("StartFailed", describeFailure(step, errnoText(errno), command), cause);
 }
 
-/** The children by pid. The SIGCHLD handler is installed once per process. */
+/** `ChildTable` has the children by pid. The SIGCHLD handler is installed once per process. */
 export class ChildTable {
   readonly #waiting = new Map<number, (status: ExitStatus) => void>();
-  /** Exits of children that may turn out to be one that is starting. */
+  /** `#unknown` has the exits of children that may turn out to be one that is starting. */
   readonly #unknown = new Map<number, ExitStatus>();
   #starting = 0;
 

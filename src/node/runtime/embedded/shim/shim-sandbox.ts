@@ -17,7 +17,7 @@ import { extendFence } from "./fence.ts";
 import { answer, serveRequests } from "./requests.ts";
 import { ShimContainer, type ShimContext } from "./shim-container.ts";
 
-/** What all sandboxes of a shim share. */
+/** `ShimParts` has what all sandboxes of a shim share. */
 export type ShimParts = Pick<ShimContext, "children" | "cgroups" | "openProgram" | "stateFiles" | "warn">;
 
 export class ShimSandbox {
@@ -29,7 +29,7 @@ export class ShimSandbox {
   #stopListening: (() => void) | undefined;
   #isEnding = false;
 
-  /** `containerIds`: those that an earlier shim may have started. */
+  /** `containerIds` names the containers that an earlier shim may have started. */
   constructor(parts: Omit<ShimContext, "pidOf" | "changed">, containerIds: readonly string[]) {
     this.#context = {
       ...parts,
@@ -42,7 +42,7 @@ export class ShimSandbox {
     this.ended = parts.pause.ended.then(() => this.#end());
   }
 
-  /** Idempotent. Also replaces a socket that has been deleted. */
+  /** The call is idempotent. It also replaces a socket that has been deleted. */
   listen(): void {
     const { config } = this.#context;
     const path = shimSocketPath(config, config.sandboxId);

@@ -31,7 +31,7 @@ const idleMs = 10_000;
 /** A shim that is told to retire waits this long for starts that are under way. */
 const retireMsMax = 5_000;
 
-/** Entry point: `shim <directory> <run directory>`. */
+/** Runs `shim <directory> <run directory>`. */
 export async function runShim([directory = "", runDirectory = ""]: readonly string[]): Promise<void> {
   // The agent writes to stdin when this process is on record. Without that, the next agent would start a second shim.
   if ((await Bun.stdin.text()) === "") return;

@@ -16,15 +16,18 @@ import { unplacedFdMin } from "../resident.ts";
 export interface SpawnOptions {
   /** Gets the descriptor on which the child reports a failure: close-on-exec, and not to be closed before that. */
   readonly steps: (statusFd: number) => readonly Step[];
-  /** New namespaces for the child (CLONE.NEW…). */
+  /** `cloneFlags` has the new namespaces for the child (CLONE.NEW…). */
   readonly cloneFlags: number;
-  /** The descriptors that the steps use. The child closes all others first, because they belong to other pods. */
+  /**
+   * `files` has the descriptors that the steps use. The child closes all others first, because they belong to other
+   * pods.
+   */
   readonly files: readonly (number | undefined)[];
 }
 
 export interface Spawned {
   readonly pid: number;
-  /** The pid that a `fork` among the steps reports. Undefined if none does. */
+  /** `reportedPid` resolves with the pid that a `fork` among the steps reports, or with undefined if none does. */
   readonly reportedPid: Promise<number | undefined>;
   /** Resolves with undefined when all processes of the program have reached execve or their exit, else with the step that failed. */
   readonly started: Promise<StepFailure | undefined>;
