@@ -17,7 +17,7 @@ export interface Endpoint {
 
 export interface Neighbourhood {
   readonly config: NodeConfig;
-  /** `servers` is the ports of servers that this node needs. */
+  /** `servers` has the ports of servers that this node needs. */
   readonly servers: readonly Endpoint[];
   /** `nodes` lists the other nodes, if this node has a pod network. */
   readonly nodes: readonly Node[];

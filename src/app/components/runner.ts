@@ -39,7 +39,7 @@ export class ComponentRunner {
   readonly #options: RunnerOptions;
   readonly #parent: ComponentRunner | undefined;
   readonly #values: Map<Dependency<unknown>, unknown>;
-  /** `#listed` are the components of this runner's lists, in the order of their start. */
+  /** `#listed` has the components of this runner's lists, in the order of their start. */
   readonly #listed: Supervisor[] = [];
   /** A runner shares these two with those that are nested in it. A component is in `#all` until it has stopped. */
   readonly #all: Map<Dependency<unknown>, Supervisor>;

@@ -19,7 +19,7 @@ export interface DataPaths {
   readonly dns: string;
   readonly backups: string;
   readonly history: string;
-  /** Programs and keys for the providers of NodePools, and the data of local machines. */
+  /** This folder holds programs and keys for the providers of NodePools, and the data of local machines. */
   readonly providers: string;
   /** Servers write this file, unless `--audit-log-path` names another one. */
   readonly auditLog: string;
@@ -27,7 +27,7 @@ export interface DataPaths {
   readonly apiSocket: string;
   /** The HTTP proxy serves its metrics on this socket. */
   readonly ingressSocket: string;
-  /** `upgrade` is the state and the programs of an upgrade that is under way. */
+  /** `upgrade` holds the state and the programs of an upgrade that is under way. */
   readonly upgrade: string;
   /** `previousProgram` is the program that this node ran before its last upgrade. */
   readonly previousProgram: string;

@@ -12,7 +12,7 @@ import type { NodeCredentials } from "./api-access.ts";
 
 export const loadedMessage = "loaded";
 
-/** `SubprocessMethods` are the methods of each subprocess, by the name in `agent part <name>`. */
+/** `SubprocessMethods` has the methods of each subprocess, by the name in `agent part <name>`. */
 export interface SubprocessMethods {
   readonly kubelet: KubeletMethods;
   readonly services: { readonly start: (setup: ServicesSetup) => Promise<void> };
@@ -52,7 +52,7 @@ export interface KubeletSetup {
   readonly tls: NodeTls;
 }
 
-/** `NodeTls` are the certificates of port 10250. */
+/** `NodeTls` has the certificates of port 10250. */
 export interface NodeTls extends KubeletTls {
   /** With this certificate, the node asks other kubelets for images. */
   readonly client: KeyPair;

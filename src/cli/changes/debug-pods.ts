@@ -1,4 +1,4 @@
-/** The containers and pods of `agent debug`, with the profiles of KEP-1441. Pure. */
+/** The containers and pods of `agent debug`, with the profiles of KEP-1441. */
 import type { Container, Pod, SecurityContext } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";

@@ -1,4 +1,4 @@
-/** Which pods `drain` evicts, which it leaves, and which make it refuse. Messages are kubectl's. Pure. */
+/** Which pods `drain` evicts, which it leaves, and which make it refuse. Messages are kubectl's. */
 import { controllerOf, isMirrorPod, keyOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 

@@ -1,4 +1,4 @@
-/** The changes that `label` and `annotate` make. Messages are kubectl's. Pure. */
+/** The changes that `label` and `annotate` make. Messages are kubectl's. */
 import type { KubeObject } from "#api/index.ts";
 import { UsageError } from "../errors.ts";
 import type { Change } from "./change-objects.ts";

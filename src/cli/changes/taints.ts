@@ -1,4 +1,4 @@
-/** The changes that `taint` makes. Messages are kubectl's. Pure. */
+/** The changes that `taint` makes. Messages are kubectl's. */
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { UsageError } from "../errors.ts";
 import type { Change } from "./change-objects.ts";

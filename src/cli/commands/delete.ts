@@ -61,7 +61,7 @@ export async function deleteObjects(io: Io, words: readonly string[], options: D
 }
 
 interface DeletedObject extends ChosenObject {
-  /** Distinguishes the object from a new one with the same name. */
+  /** `uid` distinguishes the object from a new one with the same name. */
   readonly uid: string;
 }
 

@@ -1,4 +1,4 @@
-/** Decides from the words of a command line which kind of word can come next. Pure: it does not ask the cluster. */
+/** Decides from the words of a command line which kind of word can come next. It does not ask the cluster. */
 import type { Command, Option } from "commander";
 import { choicesOf } from "../program/command.ts";
 

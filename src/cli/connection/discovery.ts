@@ -101,7 +101,7 @@ function apiVersionOf(entry: DiscoveredResource): string {
   return entry.group === "" ? entry.version : `${entry.group}/${entry.version}`;
 }
 
-/** Returns `pods`, `deployments.apps`: the name of a resource in kubectl's messages. */
+/** Returns the name of a resource in kubectl's messages, such as `pods` or `deployments.apps`. */
 export function resourceName(entry: DiscoveredResource): string {
   return entry.group === "" ? entry.plural : `${entry.plural}.${entry.group}`;
 }

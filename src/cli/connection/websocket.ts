@@ -32,8 +32,8 @@ export class UpgradeRefused extends Error {
 
 export interface WebSocketConnection {
   /**
-   * Messages in order, until the server closes the connection. While the caller takes none, the server cannot send
-   * more.
+   * The messages come in order, until the server closes the connection. While the caller takes none, the
+   * server cannot send more.
    */
   readonly messages: AsyncIterable<Uint8Array>;
   /** Resolves when the socket accepts more data. Does nothing after the connection has ended. */

@@ -1,4 +1,4 @@
-/** The links of `agent dashboard` and the browsers that have used them. Pure. */
+/** The links of `agent dashboard` and the browsers that have used them. */
 
 export const codeLifeMs = 10 * 60_000;
 

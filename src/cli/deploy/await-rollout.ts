@@ -15,7 +15,7 @@ export interface RolloutOutcome {
   readonly isDone: boolean;
   /** After a failure, only the pods of earlier versions count. */
   readonly readyPods: number;
-  /** Can be empty after the time limit. */
+  /** `problems` can be empty after the time limit. */
   readonly problems: readonly Problem[];
 }
 
@@ -50,8 +50,8 @@ export function awaitRollout(io: Io, session: Session, name: ObjectName, timeout
 }
 
 /**
- * The pods of an earlier, broken version tell nothing about this one. Undefined until the controller has seen
- * it.
+ * The pods of an earlier, broken version tell nothing about this one. The result is undefined until the controller has
+ * seen it.
  */
 async function newestPods({ client }: Session, deployment: Deployment): Promise<readonly Pod[] | undefined> {
   const { name, namespace = "", generation = 0, annotations } = deployment.metadata;
@@ -77,7 +77,7 @@ async function problemsOf(io: Io, { client }: Session, deployment: Deployment, p
   return findProblems(own, { nowMs: Date.now(), graceMs });
 }
 
-/** Returns a text such as `1 Ready, 2 ContainerCreating` */
+/** Returns a text such as `1 Ready, 2 ContainerCreating`. */
 function describePods(pods: readonly Pod[]): string {
   const isReady = ({ status }: Pod) => status?.containerStatuses?.every(({ ready }) => ready) ?? false;
   const groups = Map.groupBy(pods, (pod) => (isReady(pod) ? "Ready" : podSummary(pod).status));

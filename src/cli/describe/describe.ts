@@ -1,4 +1,4 @@
-/** The text of `agent describe` for one object: metadata, the fields of its kind, then its Events. Pure. */
+/** The text of `agent describe` for one object: metadata, the fields of its kind, then its Events. */
 import type { KubeObject } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { Describer, Related } from "./describer.ts";

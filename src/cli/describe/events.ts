@@ -21,7 +21,7 @@ export function eventsLine(events: readonly Event[], nowMs: number): Line {
   return ["Events", { type: "table", head: ["TYPE", "REASON", "AGE", "FROM", "MESSAGE"], rows }];
 }
 
-/** Returns a text such as `5s`, `1s (x3 over 2m)` */
+/** Returns a text such as `5s` or `1s (x3 over 2m)`. */
 function ageOf(event: Event, nowMs: number): string {
   const age = formatHumanDuration(nowMs - eventTimeMs(event));
   const count = event.series?.count ?? event.count ?? 1;

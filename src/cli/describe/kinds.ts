@@ -1,4 +1,4 @@
-/** The description of the kinds that have their own layout. Pure: related objects are arguments. */
+/** The description of the kinds that have their own layout. Related objects are arguments. */
 import {
   controllerOf,
   formatAge,

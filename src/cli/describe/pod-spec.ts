@@ -33,7 +33,7 @@ interface StatusesOf {
   readonly nowMs: number;
 }
 
-/** Containers and volumes. With `statuses`, also the state of the containers. */
+/** Describes containers and volumes, and with `statuses` also the state of the containers. */
 export function specLines(spec: PodSpec, statuses?: StatusesOf): readonly Line[] {
   const blocks = (containers: readonly Container[], own: readonly ContainerStatus[] | undefined): Value =>
     fields(

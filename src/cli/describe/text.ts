@@ -1,4 +1,4 @@
-/** The layout of `agent describe`: aligned names and values, indented blocks and tables. Pure. */
+/** The layout of `agent describe`: aligned names and values, indented blocks and tables. */
 import { formatAge, formatHumanDuration, parseTime } from "#api/index.ts";
 import { formatTable } from "../output/table.ts";
 
@@ -64,7 +64,7 @@ export function fields(...lines: readonly Line[]): Block {
   return { type: "fields", lines };
 }
 
-/** Lines `key=value`, sorted. */
+/** Returns sorted lines of the form `key=value`. */
 export function pairs(map: Readonly<Record<string, string>> | undefined, separator = "="): readonly string[] {
   return Object.entries(map ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))

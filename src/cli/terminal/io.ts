@@ -15,7 +15,7 @@ export interface Io {
   readonly readStdin: () => Promise<string>;
   /** After this call, a closed pipe on standard output does not end the process. Servers need this. */
   readonly detach: () => void;
-  /** Aborts at the first Ctrl-C. The second one ends the process. */
+  /** `signal` aborts at the first Ctrl-C. The second one ends the process. */
   readonly signal: AbortSignal;
 }
 

@@ -6,7 +6,7 @@ const frameMs = 200;
 const frames = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
 const clearLine = "\r\x1b[K";
 
-/** Changes the progress line, and prints beside it. */
+/** `Progress` changes the progress line, and prints beside it. */
 export interface Progress {
   /** Replaces the text of the line. */
   readonly update: (text: string) => void;

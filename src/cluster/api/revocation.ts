@@ -5,8 +5,9 @@ import type { Storage } from "#store/mvcc/index.ts";
 
 /**
  * A certificate of a worker is accepted as long as the record of the node has its key. So it ends at once when the node
- * is removed, or joins again with other keys. Undefined for all other certificates: the API server knows the keys of
- * kubelets that have not joined, but asked for a certificate. Such a kubelet cannot have the name of a node that joined.
+ * is removed, or joins again with other keys. Returns undefined for all other certificates: the API server knows the
+ * keys of kubelets that have not joined, but asked for a certificate. Such a kubelet cannot have the name of a node
+ * that joined.
  */
 export function isAccepted(
   storage: Storage,

@@ -1,4 +1,6 @@
-/** What a worker says about its certificates. Its administrator may send anything, and all nodes depend on the reports. Pure. */
+/**
+ * What a worker says about its certificates. Its administrator may send anything, and all nodes depend on the reports.
+ */
 import {
   authorities,
   type AuthorityName,

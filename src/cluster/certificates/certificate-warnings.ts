@@ -1,4 +1,4 @@
-/** What an administrator must know about certificates: those that were not renewed in time, and failed renewals. Pure. */
+/** What an administrator must know about certificates: those that were not renewed in time, and failed renewals. */
 import { renewBeforeDays } from "#lib/pki/index.ts";
 import type { NodeCertificates } from "#store/cluster/index.ts";
 

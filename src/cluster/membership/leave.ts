@@ -22,7 +22,7 @@ export interface LeaveAnswer {
 export interface LeaveOptions {
   readonly world: Pick<World, "clock" | "log">;
   readonly stopKubelet: () => Promise<void>;
-  /** Acts as this node. */
+  /** `client` acts as this node. */
   readonly client: Client;
   /**
    * `replica` is absent on workers, and with an external etcd. `isRemoved` says whether the leader has removed the

@@ -13,7 +13,7 @@ export interface ServerListOptions {
   /** Receives the servers after each answer, also when they are unchanged. */
   readonly onServers: (servers: readonly ServerAddress[]) => void;
   readonly onUpgrade: () => void;
-  /** Is called once, when the leader has made this node a server. The follower stops afterwards. */
+  /** `onPromoted` is called once, when the leader has made this node a server. The follower stops afterwards. */
   readonly onPromoted: (promotion: Promotion) => void;
 }
 

@@ -33,7 +33,7 @@ export interface FollowerOptions {
   readonly nodeName: string;
   /** Servers fetch the programs for all processors, and pass them on. */
   readonly isServer: boolean;
-  /** Acts as this node. */
+  /** `client` acts as this node. */
   readonly client: Client;
   /** Returns a client for each other server. */
   readonly servers: () => readonly Client[];
@@ -81,7 +81,7 @@ export class Follower {
     }
   }
 
-  /** Resolves with the pause before the next round; undefined if there is none. */
+  /** Resolves with the pause before the next round, or with undefined if there is none. */
   async #round(): Promise<number | undefined> {
     const { world, running, failedSubprocess } = this.#options;
     const failed = running.isOnTrial ? failedSubprocess() : undefined;
@@ -153,7 +153,7 @@ export class Follower {
     this.#state = { id, program: process.execPath, sha256, isPrepared: false, problems: {} };
   }
 
-  /** Does everything that can fail while the node runs. False if no server has the program yet. */
+  /** Does everything that can fail while the node runs. The result is false if no server has the program yet. */
   async #prepare({ id, binaries }: Instruction, state: UpgradeState): Promise<boolean> {
     const { architecture, isCompiled } = this.#options.running;
     const own = binaries.find((binary) => binary.architecture === architecture);

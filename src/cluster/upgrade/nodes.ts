@@ -16,7 +16,7 @@ export interface ObservedNode extends UpgradeNode {
 export interface NodeSources {
   readonly storage: Storage;
   readonly member: Member | undefined;
-  /** May list Nodes. */
+  /** `client` may list Nodes. */
   readonly client: Client;
 }
 

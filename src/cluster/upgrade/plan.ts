@@ -1,10 +1,13 @@
-/** Decides the next step of an upgrade. Pure: rollout.ts tells the state of the nodes and the time, and stores the result. */
+/** Decides the next step of an upgrade. rollout.ts tells the state of the nodes and the time, and stores the result. */
 import { type NodeReport, type Instruction, type Side, type Upgrade, wantedSide } from "./records.ts";
 
 export interface UpgradeNode {
   readonly name: string;
   readonly role: "leader" | "server" | "worker";
-  /** Completes a sentence that begins with the name: "is not ready". The field is absent if the node is healthy. */
+  /**
+   * `trouble` completes a sentence that begins with the name: "is not ready". The field is absent if the node is
+   * healthy.
+   */
   readonly trouble?: string | undefined;
   readonly report?: NodeReport | undefined;
 }

@@ -53,7 +53,6 @@ export interface Upgrade extends UpgradeRequest {
 }
 
 export interface NodeReport {
-  /** `id` is the id of the upgrade. */
   readonly id: string;
   /** The version of the running program is only shown to people. */
   readonly version: string;

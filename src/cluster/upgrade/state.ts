@@ -9,12 +9,12 @@ export interface UpgradeState {
   readonly id: string;
   /** `program` is the path of the node's program, which the upgrade replaces. */
   readonly program: string;
-  /** Checksums. They are equal if the node needs no upgrade, or if there is no new program for it. */
+  /** The checksums are equal if the node needs no upgrade, or if there is no new program for it. */
   readonly sha256: Readonly<Record<Side, string>>;
   readonly isPrepared: boolean;
   /**
-   * `problems` says why the node cannot run a program. Set before each trial, so a program that crashes the machine
-   * runs only once.
+   * `problems` says why the node cannot run a program. It is set before each trial, so a program that crashes the
+   * machine runs only once.
    */
   readonly problems: Readonly<Partial<Record<Side, string>>>;
   /** `trial` is the last trial that was begun. `path` is beside `program`. */

@@ -1,4 +1,4 @@
-/** Figures as SVG: bar charts, and lines over time. Readable on light and dark backgrounds. Pure. */
+/** Figures as SVG: bar charts, and lines over time. Readable on light and dark backgrounds. */
 
 export interface Bar {
   readonly label: string;

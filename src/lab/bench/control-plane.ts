@@ -45,7 +45,7 @@ export interface ControlPlane {
   /** `client` is a client with the rights of an administrator. */
   readonly client: Client;
   clientAs(user: UserInfo): Client;
-  /** `requests` is the number of served requests without watches. */
+  /** Returns the number of served requests without watches. */
   readonly requests: () => number;
   readonly calls: Pick<CallCounter, "take">;
   /** Returns the current and the oldest available revision. */

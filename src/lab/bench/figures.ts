@@ -1,6 +1,6 @@
-/** Statistics of samples. Pure. */
+/** Statistics of samples. */
 
-/** Returns the q-th quantile of values in any order; 0 when there are none. */
+/** Returns the q-th quantile of values in any order, or 0 if there are none. */
 export function quantile(values: readonly number[], q: number): number {
   if (values.length === 0) return 0;
   const sorted = Float64Array.from(values).sort();

@@ -100,7 +100,7 @@ class Cluster {
     this.pending = active.filter((pod) => !pod.spec?.nodeName && !pod.metadata.deletionTimestamp);
   }
 
-  /** Returns the volumes of the claims of a pod. Undefined for a claim without a volume. */
+  /** Returns the volumes of the claims of a pod, with undefined for a claim without a volume. */
   volumesOf({ metadata, spec }: Pod): readonly (PersistentVolume | undefined)[] {
     return (spec!.volumes ?? []).flatMap(({ persistentVolumeClaim }) => {
       if (!persistentVolumeClaim) return [];
@@ -124,7 +124,7 @@ class Cluster {
   }
 }
 
-/** Amounts by resource, in thousandths of its unit. */
+/** The amounts are kept by resource, in thousandths of its unit. */
 type Amounts = Map<string, number>;
 
 const milli = ({ nanos }: Quantity): number => Number(nanos) / 1e6;

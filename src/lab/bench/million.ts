@@ -42,7 +42,7 @@ export interface MillionFigures {
   readonly services: boolean;
   readonly seconds: number;
   readonly podsPerSecond: number;
-  /** `podsPerSecondByTenth` is the rate for each tenth of the pods. It must not fall as the cluster grows. */
+  /** `podsPerSecondByTenth` has the rate for each tenth of the pods. It must not fall as the cluster grows. */
   readonly podsPerSecondByTenth: readonly number[];
   readonly podsPerSecondP10: number;
   readonly cpuMicrosecondsPerPod: number;
@@ -173,7 +173,7 @@ interface Counts {
   readonly ready: () => number;
 }
 
-/** Returns one sample a second until all pods are ready. */
+/** Takes one sample a second until all pods are ready. */
 async function sample({ world, pods, onProgress }: MillionOptions, counts: Counts): Promise<MillionSample[]> {
   const samples: MillionSample[] = [];
   const startMs = world.clock.monotonicMs();

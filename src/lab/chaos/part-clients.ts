@@ -6,7 +6,7 @@ import { type ApiRequestInit, requestsOf } from "./api-request.ts";
 import type { Machine } from "./segment.ts";
 
 /**
- * A `PartName` says what a client needs. `pods` stands for only what runs without the agent, as containers and firewall
+ * A `PartName` says what a client needs. `pods` means only what runs without the agent, as containers and firewall
  * rules do.
  */
 export type PartName = "api" | "kubelet" | "services" | "controllers" | "scheduler" | "pods";

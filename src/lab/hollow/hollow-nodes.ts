@@ -14,8 +14,8 @@ import { Wheel } from "./wheel.ts";
 export interface HollowOptions {
   readonly world: World;
   /**
-   * Acts for all nodes: it may create nodes and Leases, write the status of nodes and pods, and delete pods. A client that
-   * batches is the fastest.
+   * `client` acts for all nodes: it may create nodes and Leases, write the status of nodes and pods, and delete pods. A
+   * client that batches is the fastest.
    */
   readonly client: Client;
   /** `heartbeats` is for Leases only, which must not wait behind thousands of pods. It may be `client`. */
@@ -86,7 +86,7 @@ const tickMs = 10;
 const reportTickMs = 200;
 const statusPeriodMs = 5 * 60_000;
 const retryMs = 1_000;
-/** Registrations under way at once. */
+/** At most this many registrations are under way at once. */
 const registrationsMax = 500;
 const immediate: PodLife = { startMs: 0, stopMs: 0 };
 const { nodes: nodeResource, leases: leaseResource, pods: podResource } = resourceReferences;

@@ -1,4 +1,4 @@
-/** The API objects of a hollow node. Pure. */
+/** The API objects of a hollow node. */
 import { kubernetesTag } from "#api/index.ts";
 import { formatMicroTime, formatTime } from "#api/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";

@@ -1,4 +1,4 @@
-/** The life of a pod without containers: its steps, their times, and the status that a kubelet would report. Pure. */
+/** The life of a pod without containers: its steps, their times, and the status that a kubelet would report. */
 import { formatTime, isConditionTrue } from "#api/index.ts";
 import type { ContainerState, ContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 

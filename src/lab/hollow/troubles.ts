@@ -1,4 +1,7 @@
-/** Pods that are slow, crash or never become ready. The uid of a pod decides its troubles, so every caller gets the same answer. Pure. */
+/**
+ * Pods that are slow, crash or never become ready. The uid of a pod decides its troubles, so every caller gets the same
+ * answer.
+ */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodLife } from "./pod.ts";
 

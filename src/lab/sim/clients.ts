@@ -23,7 +23,7 @@ const callTimeoutMs = 30_000;
 /** `probe` is the name of the client that checks at the end whether members serve requests. */
 export const probe = "probe";
 const encoder = new TextEncoder();
-/** Errors after which nothing was written. */
+/** After these errors, nothing was written. */
 const harmless: ReadonlySet<string> = new Set([
   "Compacted",
   "FutureRevision",

@@ -47,7 +47,7 @@ export interface Observer {
 
 export interface Found {
   readonly term: number;
-  /** `lastIndex` is the last entry of the log, or of the snapshot when there is no log. */
+  /** `lastIndex` names the last entry of the log, or of the snapshot when there is no log. */
   readonly lastIndex: number;
 }
 

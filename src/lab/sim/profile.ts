@@ -70,7 +70,7 @@ export interface Profile {
   readonly watchers: number;
   readonly leaseholders: number;
   readonly keys: number;
-  /** Bytes added to each value. Large values make snapshots and messages of several chunks. */
+  /** This many bytes are added to each value. Large values make snapshots and messages of several chunks. */
   readonly paddingBytes: number;
   /** `thinkMs` is the longest pause of a client between two requests. */
   readonly thinkMs: number;

@@ -17,7 +17,7 @@ export interface FakeWorld extends World {
   /** Lets everything that waits on promises, not on time, come to rest. */
   settle(): Promise<void>;
   readonly logs: readonly LogRecord[];
-  /** Timers set and not yet run or cancelled. */
+  /** `pendingTimers` counts the timers that are set and not yet run or cancelled. */
   readonly pendingTimers: number;
 }
 

@@ -32,7 +32,10 @@ export const isIp = (text: string): boolean => parseIp(text) !== undefined;
 /** Returns the family of a valid address or CIDR. */
 export const familyOf = (text: string): IpFamily => (text.includes(":") ? "IPv6" : "IPv4");
 
-/** An IPv6 address has many spellings, so texts are compared in this form. Undefined unless `text` is an address. */
+/**
+ * An IPv6 address has many spellings, so texts are compared in this form. Returns undefined unless `text` is an
+ * address.
+ */
 export function canonicalIp(text: string): string | undefined {
   if (parseIpv4(text) !== undefined) return text;
   const value = parseIpv6(text);
@@ -92,7 +95,6 @@ export function cidrHas(block: Cidr, text: string): boolean {
   return address !== undefined && cidrContains(block, address);
 }
 
-/** Returns the number of addresses. */
 export const cidrSize = ({ family, prefixLength }: Cidr): bigint => 1n << BigInt(addressBits[family] - prefixLength);
 
 /** Returns the block with its first address as `value`. */

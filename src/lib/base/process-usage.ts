@@ -1,4 +1,4 @@
-/** What a process uses, from `/proc/self/stat`. Pure. */
+/** What a process uses, from `/proc/self/stat`. */
 
 export interface ProcessUsage {
   readonly cpuSeconds: number;

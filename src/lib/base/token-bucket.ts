@@ -4,7 +4,7 @@ export interface Rate {
   readonly burst: number;
 }
 
-/** Limits a rate. Pure: the time, in milliseconds of a monotonic clock, is an argument. */
+/** Limits a rate. The time, in milliseconds of a monotonic clock, is an argument. */
 export class TokenBucket {
   readonly #rate: Rate;
   #tokens: number;

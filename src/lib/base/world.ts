@@ -1,6 +1,6 @@
 /**
- * Clock, random numbers and log. Code that waits or acts receives a World, so tests and simulation can pass a fake one.
- * Only files with I/O make a real one. Pure code receives the time as an argument.
+ * A World has a clock, random numbers and a log. Code that waits or acts receives a World, so tests and simulation can
+ * pass a fake one. Only files with I/O make a real one. Pure code receives the time as an argument.
  */
 export interface World {
   readonly clock: Clock;

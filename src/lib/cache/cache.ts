@@ -29,7 +29,7 @@ const entryBytes = 100;
 let interval = 1;
 const intervalClock = { now: () => interval };
 
-/** `caches` has the caches that have held an entry. The references are weak, so that a cache needs no closing. */
+/** These caches have held an entry. The references are weak, so that a cache needs no closing. */
 const caches = new Set<WeakRef<Pick<Cache<{}, {}>, "name" | "bytes" | "expire">>>();
 
 export class Cache<K extends {}, V extends {}> {

@@ -5,7 +5,6 @@
 import { largestClient, networkOfClient } from "#lib/base/index.ts";
 
 export interface LimitedConnection {
-  /** This is the address of the client. */
   readonly address: string;
   /** Ends the connection at once. */
   terminate(): void;

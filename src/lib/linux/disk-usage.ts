@@ -44,11 +44,11 @@ class Walk {
   bytes = 0;
   inodes = 0;
   readonly #levels: Level[] = [];
-  /** Inodes with several names, which count once. */
+  /** `#linked` has the inodes with several names, which count once. */
   readonly #linked = new Set<number>();
   #device: number | undefined;
 
-  /** Works for about `ms`. True at the end of the tree. */
+  /** Works for about `ms`. Returns true at the end of the tree. */
   advance(ms: number): boolean {
     const endMs = performance.now() + ms;
     for (let level = this.#levels.at(-1); level; level = this.#levels.at(-1)) {

@@ -3,7 +3,6 @@ import { basename, dirname, join } from "node:path/posix";
 import { MS } from "./numbers.ts";
 import { mount, unmount } from "./calls.ts";
 
-/** Returns all mount points of this process. */
 export async function mountPoints(): Promise<readonly string[]> {
   return (await mounts()).map(({ point }) => point);
 }

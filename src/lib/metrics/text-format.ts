@@ -1,4 +1,4 @@
-/** Prometheus' text format. Pure. */
+/** Prometheus' text format. */
 
 export const prometheusType = "text/plain; version=0.0.4; charset=utf-8";
 

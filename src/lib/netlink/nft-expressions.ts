@@ -145,8 +145,8 @@ export const verdict = (what: Verdict): Expression =>
   });
 
 /**
- * Is the value from `key` on in the set? With `into`: loads the map's data there (`registers.verdict` for verdict
- * maps).
+ * Checks whether the value from `key` on is in the set. With `into`, it loads the map's data there (`registers.verdict`
+ * for verdict maps).
  */
 export const lookup = (options: {
   readonly set: string;
@@ -209,7 +209,7 @@ export const masquerade = (): Expression => expression("masq", () => undefined);
 
 const addressTypes = { unicast: 1, local: 2 } as const;
 
-/** Is the packet's source or destination an address of this machine? */
+/** Checks whether the packet's source or destination is an address of this machine. */
 export const isLocalAddress = (side: "source" | "destination", how: "==" | "!=", scratch: number): Expression[] => [
   expression("fib", (writer) => {
     writer.attributeU32be(1, scratch);

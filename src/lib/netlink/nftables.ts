@@ -58,7 +58,7 @@ type Part = keyof typeof keyTypes;
 export type KeyType = Exclude<Part, IpFamily> | "address";
 
 export interface Element {
-  /** Parts in order, each padded to a multiple of four bytes. */
+  /** `key` has the parts in order, each padded to a multiple of four bytes. */
   readonly key: Uint8Array;
   /** In a set of intervals, this field holds the last value of each part. */
   readonly keyEnd?: Uint8Array;
@@ -393,7 +393,8 @@ export class NftSocket implements Disposable {
   }
 
   /**
-   * Returns the packets of each rule with a counter, in the order of the rules. Empty when the table does not exist.
+   * Returns the packets of each rule with a counter, in the order of the rules. The list is empty when the table does
+   * not exist.
    */
   counters(table: string): { readonly chain: string; readonly packets: number }[] {
     const messages = this.#unlessAbsent(() =>

@@ -49,7 +49,7 @@ const NUD_PERMANENT = 0x80;
 const RTNH_F_ONLINK = 4;
 const RT_TABLE_MAIN = 254;
 
-/** Marks kubun's routes, so that left-over ones can be found. `ip route` shows it as `proto 86`. */
+/** `RTPROT_KUBUN` marks kubun's routes, so that left-over ones can be found. `ip route` shows it as `proto 86`. */
 export const RTPROT_KUBUN = 86;
 
 /** A scope says how far a destination or address reaches (rtnetlink(7)). */
@@ -258,7 +258,7 @@ export class RouteSocket implements Disposable {
     );
   }
 
-  /** The address works at once, without duplicate address detection. False when it was there already. */
+  /** The address works at once, without duplicate address detection. The result is false when it was there already. */
   addAddress(request: AddressRequest): boolean {
     const flags = NLM_F.create | NLM_F.exclusive;
     const isNew = this.#unless(["EEXIST"], () =>

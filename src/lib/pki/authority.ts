@@ -9,13 +9,13 @@ import type { KeyPair } from "./certificate.ts";
 /** The pair itself signs new certificates: the first key that has a certificate. */
 export interface Authority extends KeyPair {
   /**
-   * Signs certificates that programs outside of the cluster verify: the first certificate that has a key. Such programs
-   * may trust only the older one of two authorities.
+   * `published` signs certificates that programs outside of the cluster verify: the first certificate that has a key.
+   * Such programs may trust only the older one of two authorities.
    */
   readonly published: KeyPair;
-  /** `trusted` has all certificates, PEM. */
+  /** `trusted` has all certificates, in PEM. */
   readonly trusted: string;
-  /** `keys` has all private keys, PEM. */
+  /** `keys` has all private keys, in PEM. */
   readonly keys: string;
 }
 

@@ -17,30 +17,30 @@ import type { PkiFolder } from "./folder.ts";
 import { type AuthorityTexts, rotateAuthority, type RotationStep } from "./rotate-authority.ts";
 
 export interface ClusterPki {
-  /** Signs servers and clients of the cluster. */
+  /** `ca` signs servers and clients of the cluster. */
   readonly ca: Authority;
   /** `apiServer` is the API server's serving certificate. */
   readonly apiServer: KeyPair;
   /**
-   * Signs both certificates of a connection from an API server to a kubelet. So no other client certificate is valid on
-   * port 10250, and clients of the API do not trust the certificate of a kubelet.
+   * `kubeletCa` signs both certificates of a connection from an API server to a kubelet. So no other client certificate
+   * is valid on port 10250, and clients of the API do not trust the certificate of a kubelet.
    */
   readonly kubeletCa: Authority;
   readonly kubeletClient: KeyPair;
   readonly kubeletServer: KeyPair;
   /**
-   * Signs only the certificate of API servers towards extension servers, which trust its holder to name any user in
-   * headers.
+   * `frontProxyCa` signs only the certificate of API servers towards extension servers, which trust its holder to name
+   * any user in headers.
    */
   readonly frontProxyCa: Authority;
   readonly frontProxyClient: KeyPair;
   /** The administrator is in the group `system:masters`. */
   readonly admin: KeyPair;
-  /** Signs servers and clients of the etcd API. Its clients can read the whole store. */
+  /** `etcdCa` signs servers and clients of the etcd API. Its clients can read the whole store. */
   readonly etcdCa: Authority;
   readonly etcdServer: KeyPair;
   readonly etcdClient: KeyPair;
-  /** Signs the certificates for connections between Raft members. */
+  /** `peerCa` signs the certificates for connections between Raft members. */
   readonly peerCa: Authority;
   /** `peer` is the key pair of this server's Raft member. It is undefined with an external etcd. */
   readonly peer: KeyPair | undefined;
@@ -53,7 +53,7 @@ export interface ClusterPki {
 export interface ClusterPkiOptions {
   readonly folder: PkiFolder;
   readonly nodeName: string;
-  /** Names and addresses under which clients reach the API server. */
+  /** `apiServerNames` has the names and addresses under which clients reach the API server. */
   readonly apiServerNames: { readonly dnsNames: readonly string[]; readonly ipAddresses: readonly string[] };
   readonly kubeletAddresses: readonly string[];
   readonly etcdAddresses: readonly string[];

@@ -1,4 +1,4 @@
-/** The steps in which a new authority replaces all present ones of the same name. Pure. */
+/** The steps in which a new authority replaces all present ones of the same name. */
 import { fingerprintOf, splitPem } from "./authority.ts";
 import type { KeyPair } from "./certificate.ts";
 

@@ -15,7 +15,9 @@ export interface ThreadOptions {
   readonly entry: `src/${string}.ts`;
   /** `name` is the subject of error messages, such as "the thread of the history". */
   readonly name: string;
-  /** Is called once if the thread fails or ends by itself. Pending and later calls reject with the same error. */
+  /**
+   * `onExit` is called once if the thread fails or ends by itself. Pending and later calls reject with the same error.
+   */
   readonly onExit?: (error: Error) => void;
 }
 

@@ -1,4 +1,4 @@
-/** SPDY/3.1 frames: bytes to frames and back. Header blocks need the codecs of their connection. Pure. */
+/** SPDY/3.1 frames: bytes to frames and back. Header blocks need the codecs of their connection. */
 import type { BlockCodec } from "./header-compression.ts";
 
 export type SpdyHeaders = Readonly<Record<string, string>>;

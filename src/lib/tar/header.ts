@@ -1,4 +1,4 @@
-/** Tar: ustar, pax and GNU names, one 512-byte header at a time. Pure. */
+/** Tar: ustar, pax and GNU names, one 512-byte header at a time. */
 
 export const blockBytes = 512;
 

@@ -13,7 +13,7 @@ import { readGnuMap, readPaxMap, type SparseMap } from "./sparse.ts";
 
 export interface ReadEntry {
   readonly entry: TarEntry;
-  /** Can be read until the next entry is requested. The unread rest is skipped. */
+  /** `content` can be read until the next entry is requested. The unread rest is skipped. */
   readonly content: AsyncIterable<Uint8Array>;
   /** Only a file with holes has this map. See `placeContent`. */
   readonly sparse?: SparseMap | undefined;

@@ -1,4 +1,4 @@
-/** Files with holes, as `tar --sparse` and the tar of macOS write them (GNU tar manual, "Storing Sparse Files"). Pure. */
+/** Files with holes, as `tar --sparse` and the tar of macOS write them (GNU tar manual, "Storing Sparse Files"). */
 import { blockBytes, cString, parseNumber } from "./header.ts";
 
 export interface SparseMap {

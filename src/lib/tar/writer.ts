@@ -1,4 +1,6 @@
-/** Writes tar archives (ustar and pax). All entries belong to root and have the time 0, so equal files give equal bytes. Pure. */
+/**
+ * Writes tar archives (ustar and pax). All entries belong to root and have the time 0, so equal files give equal bytes.
+ */
 import { blockBytes, paddedSize } from "./header.ts";
 
 export type NewEntry = { readonly name: string; readonly mode: number } & (

@@ -1,12 +1,12 @@
 /**
- * One address on one of its two nodes. Pure.
+ * An address has a state on each of its two nodes.
  *
  *   announcer: answering ── another machine claims the address ──▶ silent ── the API confirms the node ──▶ answering
  *   deputy:    silent ── the machine of the announcer is silent ──▶ answering ── another machine claims it ──▶ silent
  *
- * An announcer that is cut off from the API does not hear that its deputy has become the announcer. It hears the claim of
- * that node instead, and stays silent. If no machine claims the address, it goes on, so a failure of all servers stops no
- * traffic.
+ * An announcer that is cut off from the API does not hear that its deputy has become the announcer. It hears the claim
+ * of that node instead, and stays silent. If no machine claims the address, it goes on, so a failure of all servers
+ * stops no traffic.
  */
 export interface AddressState {
   readonly role: "announcer" | "deputy";
@@ -45,7 +45,7 @@ export function nextState(
   return { state: { role, isAnswering: false }, action: isAnswering ? action : undefined };
 }
 
-/** Questions to the announcer's machine that may stay without an answer. */
+/** This many questions to the announcer's machine may stay without an answer. */
 const unansweredMax = 4;
 
 /**

@@ -44,7 +44,7 @@ interface Address {
   /** `announcer` is the node that announces the address. */
   announcer: string;
   state: AddressState;
-  /** Announcements still to be sent. Some neighbours miss the first ones. */
+  /** `repeats` counts the announcements still to be sent. Some neighbours miss the first ones. */
   repeats: number;
 }
 
@@ -67,7 +67,7 @@ class NodeAnnouncer implements Announcer {
   readonly #devices = new Map<string, NeighbourDevice>();
   /** The key is the address of a node for which this one is the deputy. */
   readonly #machines = new Map<string, MachineWatch>();
-  /** Services whose address could not be announced. */
+  /** `#failed` has the Services whose address could not be announced. */
   readonly #failed = new Set<string>();
   readonly #unsubscribe: () => void;
   readonly #timers = new Map<() => void, Cancel>();

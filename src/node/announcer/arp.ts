@@ -1,4 +1,4 @@
-/** ARP for IPv4 over Ethernet (RFC 826), and announcements (RFC 5227). Pure. */
+/** ARP for IPv4 over Ethernet (RFC 826), and announcements (RFC 5227). */
 import { formatIpBytes, ipBytes } from "#lib/base/index.ts";
 import type { NeighbourPacket, Party } from "./packets.ts";
 

@@ -1,4 +1,4 @@
-/** Neighbour solicitations and advertisements of IPv6 over Ethernet (RFC 4861), with their IPv6 header. Pure. */
+/** Neighbour solicitations and advertisements of IPv6 over Ethernet (RFC 4861), with their IPv6 header. */
 import { anyAddress, formatIpBytes, ipBytes } from "#lib/base/index.ts";
 import type { NeighbourPacket } from "./packets.ts";
 
@@ -9,7 +9,10 @@ const icmpv6 = 58;
 const hopLimit = 255;
 const types = { solicitation: 135, advertisement: 136 } as const;
 const flags = { solicited: 0x40, override: 0x20 } as const;
-/** Options with the hardware address of the sender of a solicitation, and of the target of an advertisement. */
+/**
+ * These options carry the hardware address of the sender of a solicitation, and of the target of an
+ * advertisement.
+ */
 const options = { solicitation: 1, advertisement: 2 } as const;
 const allNodes = "ff02::1";
 const at = { nextHeader: 6, hopLimit: 7, source: 8, type: 40, checksum: 42, target: 48, options: 64 } as const;

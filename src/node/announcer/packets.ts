@@ -1,4 +1,4 @@
-/** What announcers send and hear, in the terms of ARP. `arp.ts` and `ndp.ts` encode it for their IP family. Pure. */
+/** What announcers send and hear, in the terms of ARP. `arp.ts` and `ndp.ts` encode it for their IP family. */
 import { anyAddress, familyOf } from "#lib/base/index.ts";
 
 export interface NeighbourPacket {

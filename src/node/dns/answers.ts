@@ -1,6 +1,6 @@
 /**
- * Cluster DNS, after the "Kubernetes DNS-Based Service Discovery" specification 1.1.0: what the names below the cluster
- * domain mean, given the Services and EndpointSlices. Pure.
+ * Cluster DNS follows the "Kubernetes DNS-Based Service Discovery" specification 1.1.0. This file says what the names
+ * below the cluster domain mean, given the Services and EndpointSlices.
  *
  *   <service>.<ns>.svc.<domain>              A: the cluster IP, or each ready endpoint of a headless Service
  *   <host>.<service>.<ns>.svc.<domain>       A: one endpoint of a headless Service
@@ -11,9 +11,9 @@
  *
  * Where A stands, IPv6 addresses yield AAAA. In names they have dashes for colons.
  *
- * A name that exists has an empty answer for types that it lacks. A name that does not exist is
- * NXDOMAIN. Both answers carry the SOA, so that resolvers may cache them. With `ndots:5` a pod asks for five names that
- * do not exist before the right one; those questions must not leave this machine.
+ * A name that exists has an empty answer for types that it lacks. A name that does not exist is NXDOMAIN. Both answers
+ * carry the SOA, so that resolvers may cache them. With `ndots:5` a pod asks for five names that do not exist before
+ * the right one; those questions must not leave this machine.
  */
 import { canonicalIp, type Cidr, cidrHas, familyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
 import type { Service } from "#api/types/core.v1.ts";

@@ -1,4 +1,4 @@
-/** Cached answers of other servers, for their lifetime, at most half a minute. Bounded by count and bytes. Pure. */
+/** Cached answers of other servers, for their lifetime, at most half a minute. Bounded by count and bytes. */
 import { Cache } from "#lib/cache/index.ts";
 import { locateRecords, recordTypes, responseCodeOf, responseCodes, isTruncated, u32 } from "./wire.ts";
 

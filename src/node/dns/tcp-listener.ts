@@ -13,7 +13,6 @@ const idleSeconds = 10;
 const unsentBytesMax = 256 << 10;
 
 interface Connection {
-  /** `source` is the address of the client. */
   source: string;
   received: Uint8Array;
   readonly writer: BufferedWriter;

@@ -128,7 +128,7 @@ interface Pending {
   readonly reject: (error: Error) => void;
 }
 
-/** An `UdpAsker` is one connected UDP socket with many questions under way. */
+/** A `UdpAsker` is one connected UDP socket with many questions under way. */
 class UdpAsker {
   readonly #world: World;
   readonly #server: string;

@@ -1,4 +1,4 @@
-/** Which image a name means on this node, and which nodes may have it. Pure. */
+/** Which image a name means on this node, and which nodes may have it. */
 import type { ClusterImage } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { crc32 } from "#lib/base/index.ts";

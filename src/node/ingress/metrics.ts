@@ -1,4 +1,6 @@
-/** Counts requests by the Ingress or route that has served them. Clients choose no label, so they cannot make series. Pure. */
+/**
+ * Counts requests by the Ingress or route that has served them. Clients choose no label, so they cannot make series.
+ */
 import { type Family, formatFamily, formatHistograms, formatLabels, Histogram } from "#lib/metrics/index.ts";
 import type { ClientLimits } from "#lib/http/index.ts";
 import type { RequestRecord } from "./recorded-stream.ts";

@@ -12,11 +12,11 @@ export interface KubeletHost {
   readFile(path: string, maxBytes?: number): Promise<Uint8Array | undefined>;
   /** Creates missing parents. Replaces the file by a rename, so readers see either the old or the new content. */
   writeFile(path: string, content: Uint8Array | string, mode: number): Promise<void>;
-  /** Like `writeFile`, but keeps the inode, because running containers have it mounted. */
+  /** Works like `writeFile`, but keeps the inode, because running containers have it mounted. */
   writeFileInPlace(path: string, content: Uint8Array | string, mode: number): Promise<void>;
   /** Creates missing parents. Sets the mode also of an existing directory. */
   makeDirectory(path: string, mode: number): Promise<void>;
-  /** Names in a directory; none for a missing directory. */
+  /** Returns the names in a directory, and none for a missing directory. */
   list(path: string): Promise<readonly string[]>;
   /** Sockets in a directory by name, with an id that changes when the socket is created anew. */
   sockets(path: string): Promise<ReadonlyMap<string, string>>;

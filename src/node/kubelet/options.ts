@@ -56,7 +56,7 @@ export interface KubeletOptions {
   readonly sharedImages?: SharedImages | undefined;
   /** Drivers of devices and volumes register and mount below `driverDirectory`. The default is `directory`. */
   readonly driverDirectory?: string;
-  /** Calls drivers. The default is gRPC over their sockets. */
+  /** `callPlugin` calls drivers. The default is gRPC over their sockets. */
   readonly callPlugin?: PluginCall;
   /** `manifestDirectory` holds the manifests of static pods. */
   readonly manifestDirectory?: string | undefined;

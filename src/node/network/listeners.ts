@@ -1,4 +1,4 @@
-/** The ports on which programs of the node listen, from the kernel's tables below `/proc/net`. Pure. */
+/** The ports on which programs of the node listen, from the kernel's tables below `/proc/net`. */
 import { formatIpBytes, withoutMapping } from "#lib/base/index.ts";
 
 export interface Listener {

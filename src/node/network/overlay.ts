@@ -24,7 +24,6 @@ import type { PeerNode } from "./types.ts";
 export interface OverlayOptions {
   /** `name` is the name of the device, and of the nf_tables tables. */
   readonly name: string;
-  /** `podCidrs` has the pod ranges of this node. */
   readonly podCidrs: readonly Cidr[];
   /** `mtu` is the MTU of the device with the default route. */
   readonly mtu: number;

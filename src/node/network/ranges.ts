@@ -1,4 +1,4 @@
-/** The addresses that follow from the pod CIDR of a node. Pure. */
+/** The addresses that follow from the pod CIDR of a node. */
 import { addressAt, type Cidr, ipBytes } from "#lib/base/index.ts";
 
 /** Returns the pods' gateway, which is the first address after the network's own. No pod gets it. */

@@ -1,4 +1,4 @@
-/** The pod network's nf_tables table of one IP family: masquerading, host ports and the guard. Pure: builds batches. */
+/** The pod network's nf_tables table of one IP family: masquerading, host ports and the guard. */
 import {
   anyAddress,
   canonicalIp,

@@ -1,4 +1,4 @@
-/** What a NetworkPolicy allows, in terms of sets that equal rules share. Pure. */
+/** What a NetworkPolicy allows, in terms of sets that equal rules share. */
 import { formatSelector, type Selector, selectorFromLabelSelector } from "#api/index.ts";
 import type { IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "#api/types/networking.v1.ts";
 import { type IpFamily, parseCidr } from "#lib/base/index.ts";
@@ -21,7 +21,7 @@ export interface PodAddresses {
   readonly podSelector: Selector;
 }
 
-/** Pods with a port of this name, each with the number that it gives the name. */
+/** `NamedPorts` stands for pods with a port of this name, each with the number that it gives the name. */
 export interface NamedPorts {
   readonly type: "namedPorts";
   readonly key: string;
@@ -86,7 +86,6 @@ interface Rule {
 }
 
 interface RuleContext {
-  /** `namespace` is the namespace of the policy. */
   readonly namespace: string;
   readonly direction: Direction;
   readonly family: IpFamily;

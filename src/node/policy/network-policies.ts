@@ -19,7 +19,7 @@ import type { PolicyTable } from "./policy-table.ts";
 
 export interface NetworkPoliciesOptions {
   readonly world: World;
-  /** May read NetworkPolicies, pods and Namespaces, and write Events. */
+  /** `client` may read NetworkPolicies, pods and Namespaces, and write Events. */
   readonly client: Client;
   readonly nodeName: string;
   readonly nodes: Informer<Node>;

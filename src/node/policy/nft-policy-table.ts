@@ -21,7 +21,6 @@ export class NftPolicyTable implements PolicyTable {
   readonly family: IpFamily;
   readonly #dnsAddress: string | undefined;
   #socket: NftSocket | undefined;
-  /** `#rules` has the rules of the table in force. */
   #rules: PolicyRules;
   #handle = 0n;
   #generation = 0;

@@ -89,7 +89,10 @@ export class PolicyRules {
     return batch.addRule(table, "input", [...this.#load("client"), toChain("egress")]);
   }
 
-  /** Must be in force before an element leads to it: a packet during a commit sees new elements, but no new rules. */
+  /**
+   * The chain must be in force before an element leads to it: a packet during a commit sees new elements, but no new
+   * rules.
+   */
   addChains({ newSets, newChains }: RuleChange, batch = this.#batch()): NftBatch {
     for (const set of newSets) this.#addSet(batch, set);
     for (const chain of newChains) this.#addChain(batch, chain);

@@ -1,5 +1,5 @@
 /**
- * From policies, pods and namespaces to the rules for this node's pods, one change at a time. Pure.
+ * Turns policies, pods and namespaces into the rules for this node's pods, one change at a time.
  *
  *   address of a local pod ──► a chain for each restricted direction ──► rules ──► sets of addresses and of ports
  *

@@ -1,4 +1,4 @@
-/** What policies need to know of a pod. Pure. */
+/** What policies need to know of a pod. */
 import { type Labels, keyOf } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { canonicalIpsOf, type IpFamily } from "#lib/base/index.ts";

@@ -1,4 +1,4 @@
-/** Sets of numbers as ranges: addresses of IP blocks, and ports. Pure. */
+/** Sets of numbers as ranges: addresses of IP blocks, and ports. */
 import { type Cidr, cidrSize, networkOf } from "#lib/base/index.ts";
 import { protocolNumbers, type Protocol } from "./protocol.ts";
 
@@ -32,7 +32,6 @@ export function without(range: Range, holes: readonly Range[]): Ranges {
   return first > range.last ? left : [...left, { first, last: range.last }];
 }
 
-/** Returns all addresses of the block. */
 export function blockRange(block: Cidr): Range {
   const first = networkOf(block).value;
   return { first, last: first + cidrSize(block) - 1n };

@@ -329,8 +329,8 @@ function chooseTarget(candidates: readonly Candidate[], policy: string, place: P
 type Place = Pick<PlanOptions, "nodeName" | "zone" | "holdsConnections">;
 
 /**
- * Returns the ready endpoints that are meant for this node or its zone. Undefined if there are none, or if an endpoint
- * has no hint: the hints are then incomplete, and the others could be overloaded.
+ * Returns the ready endpoints that are meant for this node or its zone. Returns undefined if there are none, or if an
+ * endpoint has no hint: the hints are then incomplete, and the others could be overloaded.
  */
 function closest(candidates: readonly Candidate[], { nodeName, zone }: Place): Backend[] | undefined {
   const ready = candidates.filter((each) => each.ready);

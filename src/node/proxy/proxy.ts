@@ -84,7 +84,6 @@ class ServiceProxy implements Proxy {
   readonly #options: ProxyOptions;
   readonly #log: Logger;
   readonly #servedAddresses: ReadonlySet<string>;
-  /** `#nodeAddresses` has the addresses of all nodes. */
   #nodeAddresses: ReadonlySet<string> = new Set();
   readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
   /** `#dirty` has the `namespace/name` of Services whose rules must be planned again. */

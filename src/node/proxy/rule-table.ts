@@ -1,4 +1,4 @@
-/** The wanted frontends of all Services, and the changes since the last `takeChanges`. Pure. */
+/** The wanted frontends of all Services, and the changes since the last `takeChanges`. */
 import { isSameFrontend, type Frontend } from "./plan.ts";
 
 /** A new frontend has no `before`, and one that is gone has no `after`. */

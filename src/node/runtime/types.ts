@@ -87,7 +87,7 @@ export interface Runtime {
 }
 
 /**
- * `EvictionSignal` has what a machine can run out of, by upstream's names. `imagefs` holds images and the changed files
+ * A signal names what a machine can run out of, by upstream's names. `imagefs` holds images and the changed files
  * of containers.
  */
 export type EvictionSignal =
@@ -142,13 +142,13 @@ export interface ImageStatus {
   readonly repoTags: readonly string[];
   readonly repoDigests: readonly string[];
   readonly sizeBytes: number;
-  /** Must not be removed to free space, because it cannot be pulled again. */
+  /** A pinned image must not be removed to free space, because it cannot be pulled again. */
   readonly pinned: boolean;
   /** The user comes from the image configuration, e.g. `1000:1000`, `nobody` or empty. */
   readonly user: string;
   /**
-   * `tcpPorts` has the ports that the image exposes, in ascending order. Absent if it has none, or the runtime does not
-   * tell.
+   * `tcpPorts` has the ports that the image exposes, in ascending order. It is absent if the image has none, or the
+   * runtime does not tell.
    */
   readonly tcpPorts?: readonly number[];
 }

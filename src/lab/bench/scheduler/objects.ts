@@ -1,4 +1,4 @@
-/** Makes the objects of a workload from its description and an index. Pure. */
+/** Makes the objects of a workload from its description and an index. */
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { DeviceClass, ResourceClaimTemplate, ResourceSlice } from "#api/types/resource.v1.ts";
 import type { CSINode } from "#api/types/storage.v1.ts";

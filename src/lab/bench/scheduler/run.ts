@@ -33,7 +33,7 @@ export interface SchedulerFigures extends Size {
   readonly members: number;
   readonly batches: boolean;
   readonly podsPerSecond: number;
-  /** Percentiles over the seconds of the run. */
+  /** The percentiles are taken over the seconds of the run. */
   readonly podsPerSecondP10: number;
   readonly podsPerSecondP50: number;
   readonly podsPerSecondP90: number;
@@ -42,7 +42,9 @@ export interface SchedulerFigures extends Size {
   /** `cpuMicrosecondsPerPod` is the processor time of the whole process: client, API server, store and scheduler. */
   readonly cpuMicrosecondsPerPod: number;
   readonly peakRssMegabytes: number;
-  /** Upstream's CI fails below this rate, on its own machines. Absent if the size differs from upstream's. */
+  /**
+   * Upstream's CI fails below this rate, on its own machines. The field is absent if the size differs from upstream's.
+   */
   readonly upstreamFloorPodsPerSecond?: number;
   readonly boundEachSecond: readonly number[];
   readonly violations: readonly string[];
@@ -108,7 +110,7 @@ class Run {
   readonly #plane: ControlPlane;
   readonly #client: Client;
   #isStopped = false;
-  /** Creations and deletions during the measurement. */
+  /** `#background` has the creations and deletions during the measurement. */
   readonly #background: Promise<void>[] = [];
 
   constructor(options: SchedulerRunOptions, plane: ControlPlane) {

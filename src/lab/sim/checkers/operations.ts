@@ -21,7 +21,6 @@ export type Answer =
 
 export interface Operation {
   readonly client: string;
-  /** `member` is the member that was asked. */
   readonly member: number;
   readonly asked: Asked;
   readonly invokedMs: number;

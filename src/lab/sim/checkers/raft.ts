@@ -7,7 +7,7 @@ import { demand } from "./violation.ts";
 
 export class RaftChecker {
   readonly #leaders = new Map<number, MemberId>();
-  /** `#votes` has the vote of a member in a term. Kept over restarts. */
+  /** `#votes` has the vote of a member in a term. It is kept over restarts. */
   readonly #votes = new Map<string, MemberId>();
   /** `#promises` holds what a member has acknowledged as durable. It is kept over restarts. */
   readonly #promises = new Map<MemberId, { term: number; ackTerm: number; ackIndex: number }>();

@@ -74,7 +74,7 @@ function linesOf(bytes: Uint8Array): string[] {
 
 // eslint-disable-next-line no-control-regex
 const controls = /[\0-\x08\n-\x1f\x7f]/;
-/** Names in lower case, by their spelling on the wire. Most requests have the same few. */
+/** The cache has names in lower case, by their spelling on the wire. Most requests have the same few. */
 const names = new Cache<string, string>({
   name: "header-names",
   bytesMax: 256 * 1024,

@@ -1,4 +1,4 @@
-/** Translates pods and containers to the configuration of the runtime. Pure. */
+/** Translates pods and containers to the configuration of the runtime. */
 import { aggregateRequests, fenceAfterMs, isSidecar, quantityValue, zeroQuantity } from "#api/index.ts";
 import type { Container, Pod, SeccompProfile, SecurityContext } from "#api/types/core.v1.ts";
 import type {

@@ -1,4 +1,4 @@
-/** The volume mounts that need a feature of the runtime: images, and recursive read-only mounts. Pure. */
+/** The volume mounts that need a feature of the runtime: images, and recursive read-only mounts. */
 import type { Container, ImageVolumeSource, Pod, VolumeMount } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";

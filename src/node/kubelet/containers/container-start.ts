@@ -53,7 +53,6 @@ export interface StartRequest {
   readonly attempt: number;
   readonly round: number;
   readonly sandboxId: string;
-  /** `instances` has the instances of all containers of the pod. */
   readonly instances: readonly ContainerStatus[];
   readonly leftover?: string;
   readonly facts: DownwardFacts;
@@ -69,7 +68,9 @@ const sandboxGoneRetryMs = 1_000;
 const networkRetryMs = 1_000;
 const hookTimeoutMs = 24 * 3_600_000;
 
-/** Resolves with the reason why the container does not run; undefined when it runs, or when the pod terminates. */
+/**
+ * Resolves with the reason why the container does not run, or with undefined when it runs, or when the pod terminates.
+ */
 export type ContainerStarter = (request: StartRequest) => Promise<StartFailure | undefined>;
 
 export function createContainerStarter(options: ContainerStarterOptions): ContainerStarter {

@@ -1,4 +1,4 @@
-/** The hostname, resolv.conf and /etc/hosts of a pod. Pure. */
+/** The hostname, resolv.conf and /etc/hosts of a pod. */
 import type { HostAlias, Pod } from "#api/types/core.v1.ts";
 import type { DnsConfig } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";

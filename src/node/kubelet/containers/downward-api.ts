@@ -1,4 +1,4 @@
-/** The downward API: fields and resources of a pod as text. Pure. */
+/** The downward API: fields and resources of a pod as text. */
 import { parseQuantity } from "#api/index.ts";
 import type { Container, Pod, ResourceFieldSelector } from "#api/types/core.v1.ts";
 import { specOf } from "../pod/pod-spec.ts";

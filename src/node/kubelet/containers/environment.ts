@@ -1,4 +1,4 @@
-/** The environment of a container. `env` overrides `envFrom`, which overrides the variables of Services. Pure. */
+/** The environment of a container. `env` overrides `envFrom`, which overrides the variables of Services. */
 import type { ConfigMap, Container, EnvVar, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
 import { fieldValue, type DownwardFacts, resourceFieldValue } from "./downward-api.ts";

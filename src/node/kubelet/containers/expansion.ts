@@ -1,4 +1,4 @@
-/** Expands `$(NAME)` in commands, arguments, environment variables and subPathExpr. Pure. */
+/** Expands `$(NAME)` in commands, arguments, environment variables and subPathExpr. */
 import { ContainerConfigError } from "./container-config-error.ts";
 
 const referencePattern = /\$\$|\$\(([^)]*)\)/g;

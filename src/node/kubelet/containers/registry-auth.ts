@@ -1,4 +1,4 @@
-/** Finds the credentials for an image in the pull secrets of a pod. Pure. */
+/** Finds the credentials for an image in the pull secrets of a pod. */
 import type { Secret } from "#api/types/core.v1.ts";
 import type { RegistryAuth } from "#node/runtime/index.ts";
 import { decodeText } from "./environment.ts";

@@ -1,4 +1,4 @@
-/** What pods may request of a node. Pure. */
+/** What pods may request of a node. */
 import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import { units } from "../pod/pod-spec.ts";
 import { amountOf, type Threshold } from "./thresholds.ts";

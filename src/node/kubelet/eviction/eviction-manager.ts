@@ -38,7 +38,7 @@ export interface EvictionManagerOptions {
   readonly directory: string;
   readonly policy: EvictionPolicy;
   readonly measurePod: MeasurePod;
-  /** Pods whose containers may run. */
+  /** Returns the pods whose containers may run. */
   readonly pods: () => readonly EvictablePod[];
   /** Removes containers that have ended, and images that no container needs. */
   readonly reclaimDisk: () => Promise<void>;

@@ -12,7 +12,7 @@ export interface ImageCollectorOptions {
   readonly events: KubeletEvents;
   readonly directory: string;
   readonly policy: ImagePolicy;
-  /** Pods whose containers run or may start. */
+  /** Returns the pods whose containers run or may start. */
   readonly pods: () => readonly Pod[];
   readonly onRemoved: () => void;
 }

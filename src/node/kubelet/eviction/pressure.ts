@@ -1,5 +1,5 @@
 /**
- * Whether the node is under pressure, and which threshold must be dealt with now. Pure.
+ * Decides whether the node is under pressure, and which threshold must be dealt with now.
  *
  *   less is available than a threshold ──► condition True, no new pods
  *     │ for its grace period (hard thresholds: 0) ──► something is reclaimed, or a pod is evicted
@@ -17,7 +17,7 @@ export interface PressurePolicy {
 }
 
 export interface Pressure {
-  /** Thresholds below which the supply is, and since when. */
+  /** `since` has the thresholds below which the supply is, and since when. */
   readonly since: ReadonlyMap<Threshold, number>;
   /** `observedAtMs` says when each condition was last observed. */
   readonly observedAtMs: ReadonlyMap<PressureCondition, number>;

@@ -1,4 +1,4 @@
-/** Which pod is evicted from a node under pressure, and what its status says then. Pure. */
+/** Which pod is evicted from a node under pressure, and what its status says then. */
 import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { containersOf, isStaticPod, specOf, units } from "../pod/pod-spec.ts";

@@ -1,4 +1,4 @@
-/** Limits of local storage. No file system enforces them, so a pod that exceeds one is evicted. Pure. */
+/** Limits of local storage. No file system enforces them, so a pod that exceeds one is evicted. */
 import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { specOf, units } from "../pod/pod-spec.ts";

@@ -1,4 +1,4 @@
-/** When a node is short of something: the thresholds of the `--eviction-…` flags. Pure. */
+/** When a node is short of something: the thresholds of the `--eviction-…` flags. */
 import { parseQuantity, quantityValue, tryParseQuantity } from "#api/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import type { EvictionSignal, Supply } from "#node/runtime/index.ts";

@@ -1,4 +1,4 @@
-/** Which images are removed to free space. Pure. */
+/** Which images are removed to free space. */
 import type { ImageStatus, Supply } from "#node/runtime/index.ts";
 import { defaultDiskMax } from "./thresholds.ts";
 

@@ -1,4 +1,4 @@
-/** What pods use of the resources that a node can run out of. Pure. */
+/** What pods use of the resources that a node can run out of. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ContainerDiskSpace, DiskSpace, EvictionSignal } from "#node/runtime/index.ts";
 import { podRequests } from "../pod/pod-spec.ts";

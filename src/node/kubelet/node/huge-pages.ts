@@ -1,4 +1,4 @@
-/** Huge pages that the machine has set aside: as resources of the node, and as limits of containers. Pure. */
+/** Huge pages that the machine has set aside: as resources of the node, and as limits of containers. */
 import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import type { HugePages } from "#node/runtime/index.ts";

@@ -1,4 +1,4 @@
-/** The labels and the status of this machine's Node object. Pure. */
+/** The labels and the status of this machine's Node object. */
 import { formatTime, isExtendedResource } from "#api/index.ts";
 import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "#api/types/core.v1.ts";
 import type { ImageStatus, RuntimeVersion } from "#node/runtime/index.ts";

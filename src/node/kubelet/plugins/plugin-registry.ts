@@ -37,7 +37,7 @@ export interface Plugins<T> {
 }
 
 interface Registration {
-  /** Changes when the socket is made anew. */
+  /** `id` changes when the socket is made anew. */
   readonly id: string;
   readonly type: string;
   readonly name: string;
@@ -56,7 +56,7 @@ export class PluginRegistry {
   readonly #handlers = new Map<string, PluginHandler<unknown>>();
   /** The key is the file name of the socket. */
   readonly #registered = new Map<string, Registration>();
-  /** Sockets whose registration has failed, and the number of tries. */
+  /** `#failed` has the sockets whose registration has failed, and the number of tries. */
   readonly #failed = new Map<string, { readonly id: string; readonly tries: number }>();
   #scanning: Promise<void> | undefined;
   #cancelNextScan: Cancel = () => undefined;

@@ -1,4 +1,4 @@
-/** Admission of pods to this node: whether there is room, and whether the node supports them. Pure. */
+/** Admission of pods to this node: whether there is room, and whether the node supports them. */
 import { isSidecar, isTolerated, nodeTestFromSelector, parseQuantity } from "#api/index.ts";
 import type { ContainerPort, Node, Pod } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";

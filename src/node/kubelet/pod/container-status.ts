@@ -1,4 +1,4 @@
-/** The status of one container, from the same view as the plan. Pure. */
+/** The status of one container, from the same view as the plan. */
 import { formatTime } from "#api/index.ts";
 import type {
   Container,

@@ -1,4 +1,4 @@
-/** What follows from a pod's specification: containers by role, restart policy, QoS class, requests. Pure. */
+/** What follows from a pod's specification: containers by role, restart policy, QoS class, requests. */
 import {
   fnv1a32,
   parseQuantity,

@@ -1,4 +1,4 @@
-/** PodStatus, from the same view as the plan. Pure. */
+/** PodStatus, from the same view as the plan. */
 import { formatAmounts, formatTime, hasPodLevelResources, hasResourceClaims, podAmounts } from "#api/index.ts";
 import type { ContainerStatus as ApiContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 import { type ContainerStatusInput, containerStatusOf, unknownEnd } from "./container-status.ts";

@@ -62,7 +62,7 @@ export class PodWorkers {
     return [...this.#workers.values()].filter(({ isCounted }) => isCounted);
   }
 
-  /** Pods whose containers run or may start. */
+  /** Returns the pods whose containers run or may start. */
   get evictable(): readonly EvictablePod[] {
     return [...this.#workers.values()]
       .filter(({ isActive }) => isActive)

@@ -42,7 +42,7 @@ const retryMaxMs = 10_000;
 export function createStatusWriter(options: {
   readonly world: World;
   readonly client: Client;
-  /** `onWritten` is the object as the server returned it. */
+  /** `onWritten` gets the object as the server returned it. */
   readonly onWritten: (pod: Pod) => void;
 }): StatusWriter {
   const { world, client } = options;

@@ -1,4 +1,4 @@
-/** Fields of a pod that this node cannot honour: the pod is refused, or runs with a warning. Pure. */
+/** Fields of a pod that this node cannot honour: the pod is refused, or runs with a warning. */
 import type { Pod } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";

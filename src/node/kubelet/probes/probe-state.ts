@@ -1,4 +1,4 @@
-/** One probe of one container instance: the result that follows from its outcomes and thresholds. Pure. */
+/** One probe of one container instance: the result that follows from its outcomes and thresholds. */
 import type { Probe } from "#api/types/core.v1.ts";
 
 export type ProbeKind = "startup" | "liveness" | "readiness";

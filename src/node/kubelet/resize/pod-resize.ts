@@ -58,7 +58,6 @@ export interface ResizeView {
 
 export const notResized: ResizeView = { restarts: new Set(), inForce: new Map() };
 
-/** `SavedSizes` is the content of the file. */
 export interface SavedSizes {
   readonly allocated: PodSizes;
   /** `sandboxes` holds what is in force, by id, where it differs from the annotation. */
@@ -88,7 +87,7 @@ export class PodResize {
   #sizes: SavedSizes;
   #isSaved = true;
   /**
-   * `#allocatedGeneration` is the newest spec that is known to want the allocated sizes. Most updates of a pod leave
+   * `#allocatedGeneration` names the newest spec that is known to want the allocated sizes. Most updates of a pod leave
    * its spec alone.
    */
   #allocatedGeneration: number | undefined;

@@ -1,4 +1,4 @@
-/** `/configz`: the settings of this kubelet, as a KubeletConfiguration of upstream has them. Pure. */
+/** `/configz`: the settings of this kubelet, as a KubeletConfiguration of upstream has them. */
 
 export interface Settings {
   readonly port: number;

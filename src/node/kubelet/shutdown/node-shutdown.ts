@@ -33,7 +33,7 @@ const writesMs = 1000;
 
 export class NodeShutdown {
   readonly #options: NodeShutdownOptions;
-  /** Stands for the present shutdown. */
+  /** `#present` stands for the present shutdown. */
   #present: object | undefined;
   #availableMs = Number.POSITIVE_INFINITY;
 

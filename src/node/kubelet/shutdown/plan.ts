@@ -1,4 +1,4 @@
-/** In which order pods end before the machine goes down, and how long they get (KEP-2000, KEP-2712). Pure. */
+/** In which order pods end before the machine goes down, and how long they get (KEP-2000, KEP-2712). */
 import type { Pod } from "#api/types/core.v1.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { Refusal } from "../pod/supported-fields.ts";

@@ -1,4 +1,4 @@
-/** From a file in the folder of manifests to a static pod, and from that to its mirror pod. Pure. */
+/** From a file in the folder of manifests to a static pod, and from that to its mirror pod. */
 import {
   canonicalJson,
   decodeBody,

@@ -13,7 +13,6 @@ import { mirrorPodOf } from "./manifest.ts";
 export interface MirrorPodsOptions {
   readonly world: World;
   readonly client: Client;
-  /** `pods` has the pods of this node. */
   readonly pods: Informer<Pod>;
   readonly statuses: StatusWriter;
   readonly staticPods: () => readonly Pod[];

@@ -36,7 +36,7 @@ type MeasuredContainer = ContainerSample & { readonly resources: CgroupResources
 interface ContainerFamily extends Family {
   readonly of: (container: MeasuredContainer) => readonly {
     readonly value: number | undefined;
-    /** Labels besides those that all series of the container have. */
+    /** `more` has the labels besides those that all series of the container have. */
     readonly more?: string;
   }[];
 }

@@ -1,4 +1,4 @@
-/** `/metrics`: the kubelet about itself, under upstream's names. Pure. */
+/** `/metrics`: the kubelet about itself, under upstream's names. */
 import { type Family, formatFamily, formatLabels, formatProcessMetrics, type Value } from "#lib/metrics/index.ts";
 import type { FileSystemUsage } from "./machine-usage.ts";
 import type { NodeSample } from "./sampler.ts";

@@ -1,4 +1,4 @@
-/** What the whole machine uses, from the texts of `/proc`. Pure. */
+/** What the whole machine uses, from the texts of `/proc`. */
 import { parseBootTimeMs, parseProcessUsage, type ProcessUsage } from "#lib/base/index.ts";
 import { type NetworkUsage, parseNetDev } from "#node/runtime/index.ts";
 

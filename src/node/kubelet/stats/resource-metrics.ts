@@ -1,4 +1,4 @@
-/** `/metrics/resource`: CPU, memory and swap, as metrics-server reads them. Pure. */
+/** `/metrics/resource`: CPU, memory and swap, as metrics-server reads them. */
 import { type Family, formatFamily, formatLabels, type Value } from "#lib/metrics/index.ts";
 import type { ContainerSample, NodeSample, PodSample } from "./sampler.ts";
 

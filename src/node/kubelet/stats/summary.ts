@@ -1,4 +1,4 @@
-/** `/stats/summary`: the Summary API (stats/v1alpha1). Pure. */
+/** `/stats/summary`: the Summary API (stats/v1alpha1). */
 import { formatTime } from "#api/index.ts";
 import type { NetworkUsage } from "#node/runtime/index.ts";
 import type { MachineUsage } from "./machine-usage.ts";

@@ -1,4 +1,4 @@
-/** How many containers have ended, by exit code and reason. Pure. */
+/** How many containers have ended, by exit code and reason. */
 import type { PodStatus } from "#api/types/core.v1.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 

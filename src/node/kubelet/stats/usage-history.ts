@@ -1,4 +1,4 @@
-/** What the node and its pods have used in the last hours, minute by minute, for `agent top --since`. Pure. */
+/** What the node and its pods have used in the last hours, minute by minute, for `agent top --since`. */
 import { keyOf } from "#api/index.ts";
 import { sum } from "./resource-metrics.ts";
 import type { NodeSample } from "./sampler.ts";

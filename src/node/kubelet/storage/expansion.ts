@@ -32,7 +32,7 @@ export interface Expansion {
   readonly expand: NonNullable<ReadyVolume["expand"]>;
 }
 
-/** Resolves with the new size; undefined if the claim does not need an expansion any more. */
+/** Resolves with the new size, or with undefined if the claim does not need an expansion any more. */
 export async function expandOnNode({
   world,
   client,

@@ -1,4 +1,4 @@
-/** From the `mountOptions` of a volume to the arguments of mount(2), as mount(8) does it. Pure. */
+/** From the `mountOptions` of a volume to the arguments of mount(2), as mount(8) does it. */
 import { MS } from "#lib/linux/index.ts";
 
 /** `flagOptions` has the options that are flags of mount(2): the bit, and whether the option sets or clears it. */

@@ -1,4 +1,4 @@
-/** From the `mountOptions` of a volume to what the kernel's NFS client takes (nfs(5), mount(8)). Pure. */
+/** From the `mountOptions` of a volume to what the kernel's NFS client takes (nfs(5), mount(8)). */
 import { parseMountOptions } from "./mount-options.ts";
 
 export interface NfsMount {

@@ -19,7 +19,6 @@ export interface PodStorageOptions {
   readonly events: KubeletEvents;
   readonly references: ReferenceCache;
   readonly plugins: readonly VolumePlugin[];
-  /** `pods` has all pods of the node. */
   readonly pods: () => Iterable<Pod>;
 }
 

@@ -27,8 +27,8 @@ export class ServiceAccountTokens {
   }
 
   /**
-   * Requests the tokens that the pod lacks. Resolves with the time of the next renewal; undefined for a pod without
-   * tokens.
+   * Requests the tokens that the pod lacks. Resolves with the time of the next renewal, or with undefined for a pod
+   * without tokens.
    */
   async renew(pod: Pod): Promise<number | undefined> {
     const uid = pod.metadata.uid!;

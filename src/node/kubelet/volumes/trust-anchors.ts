@@ -1,4 +1,4 @@
-/** The content of a `clusterTrustBundle` projection. Pure. */
+/** The content of a `clusterTrustBundle` projection. */
 import { certificatePem, readPem, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
 import type { ClusterTrustBundleProjection } from "#api/types/core.v1.ts";

@@ -1,4 +1,4 @@
-/** The files of configMap, secret, downwardAPI and projected volumes. Pure. */
+/** The files of configMap, secret, downwardAPI and projected volumes. */
 import type {
   ConfigMap,
   DownwardAPIVolumeFile,

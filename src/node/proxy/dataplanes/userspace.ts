@@ -195,7 +195,7 @@ function newSide(socket: Socket<Side>, peer?: Socket<Side>): Side {
   return side;
 }
 
-/** Handles both sides alike: forwards bytes to the peer, at the speed of the slower side. */
+/** `passOn` handles both sides alike: forwards bytes to the peer, at the speed of the slower side. */
 const passOn: SocketHandler<Side> = {
   data(socket, bytes) {
     const { peer } = socket.data;

@@ -14,7 +14,7 @@ export interface IptablesLayout {
   readonly markBit: number;
 }
 
-/** Rules in the built-in chains that lead to kubun's chains. They are added once. */
+/** `iptablesHooks` has the rules in the built-in chains that lead to kubun's chains. They are added once. */
 export const iptablesHooks = {
   nat: [
     ["PREROUTING", "KUBUN-SERVICES"],

@@ -1,5 +1,5 @@
 /**
- * The shape of the Service rules in nf_tables. Each IP family has a table of its own. Pure: builds batches.
+ * Builds the batches that give the Service rules their shape in nf_tables. Each IP family has a table of its own.
  *
  *   prerouting ─┐   daddr . proto . dport  ──@services──▶ goto n3 ── . random mod 3 ──@endpoints──▶ dnat
  *   output ─────┘   0.0.0.0 . proto . dport (own address) ──┘      (one chain for each number of endpoints)
@@ -8,8 +8,8 @@
  *   postrouting ── marked by the chain above: hairpin, loopback source, or outsider to another node ──▶ masquerade
  *
  * Two hash lookups find an endpoint, however many Services there are; a change touches only its own elements. Sets hold
- * node ports under the address 0.0.0.0 or ::. Traffic from inside the cluster first looks into `services-internal`, which has
- * the few frontends whose internal target differs; their endpoints are numbered from `internalOffset` on.
+ * node ports under the address 0.0.0.0 or ::. Traffic from inside the cluster first looks into `services-internal`,
+ * which has the few frontends whose internal target differs; their endpoints are numbered from `internalOffset` on.
  *
  * A commit may happen between the two lookups of a packet. Then the endpoint with its number may be gone, and the
  * second rule of the chain uses number 0, which exists as long as there is any endpoint. (Without it one connection in
@@ -32,7 +32,6 @@ import { endpointsOfFrontend, type Backend, type Frontend, type Protocol, type T
 export interface Layout {
   readonly table: string;
   readonly family: IpFamily;
-  /** `clusterCidr` is the pod CIDR of the cluster. */
   readonly clusterCidr: Cidr;
   readonly serviceCidr: Cidr;
   /** `markBit` is the bit of the packet mark of translated packets. No other program on this host may use it. */
@@ -69,7 +68,7 @@ export interface SetElement extends Element {
 
 /** The offset is larger than the number of endpoints of any Service. */
 const internalOffset = 1 << 20;
-/** Clients with session affinity that one node remembers. Further clients get a random endpoint each time. */
+/** One node remembers this many clients with session affinity. Further clients get a random endpoint each time. */
 const affineClientsMax = 1 << 18;
 const protocolNumbers: Readonly<Record<Protocol, number>> = { TCP: 6, UDP: 17, SCTP: 132 };
 const rejectChain = "reject";
@@ -350,7 +349,6 @@ function addPostrouting(batch: NftBatch, layout: Layout): void {
   ]);
 }
 
-/** Looks the packet's destination up, first as an address and then as a node port. */
 /** Adds rules that look the packet's frontend up in a map of verdicts: by its address, and as a node port. */
 export function addLookups(
   batch: NftBatch,

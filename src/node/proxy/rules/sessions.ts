@@ -1,7 +1,7 @@
-/** Chooses endpoints for the userspace dataplane: at random, or the earlier one for a client with affinity. Pure. */
+/** Chooses endpoints for the userspace dataplane: at random, or the earlier one for a client with affinity. */
 import type { Backend, Target } from "../plan.ts";
 
-/** Clients with affinity that one frontend remembers. The least recent one is dropped. */
+/** One frontend remembers this many clients with affinity. The least recent one is dropped. */
 const affineClientsMax = 65_536;
 
 export class EndpointChooser {

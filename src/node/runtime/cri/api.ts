@@ -131,7 +131,7 @@ const PodSandbox = message({
   id: string(1),
   metadata: one(2, SandboxMetadata),
   state: int(3),
-  /** Nanoseconds, like all times. */
+  /** All times are in nanoseconds. */
   createdAt: int(4),
   labels: map(5),
   annotations: map(6),

@@ -1,4 +1,4 @@
-/** What a CRI runtime can do and how it is set up, from its answers. Pure. */
+/** What a CRI runtime can do and how it is set up, from its answers. */
 import type { RuntimeVersion } from "../types.ts";
 import { cgroupDrivers, recordOf, type StatusResponse } from "./api.ts";
 

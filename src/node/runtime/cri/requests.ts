@@ -1,4 +1,4 @@
-/** Translates the configurations of sandboxes and containers to CRI. Pure. */
+/** Translates the configurations of sandboxes and containers to CRI. */
 import {
   type CgroupResources,
   type ContainerConfig,

@@ -11,7 +11,7 @@ import { statusCodeOf } from "./daemon.ts";
 import { type DockerRecord, isSandbox, recordOf } from "./records.ts";
 
 const reconnectMs = 1000;
-/** Events after which a container's record is read again. */
+/** After these events, a container's record is read again. */
 const relevantActions: ReadonlySet<string> = new Set(["create", "start", "die", "oom", "destroy", "stop", "kill"]);
 
 export class DockerContainers {
@@ -50,7 +50,7 @@ export class DockerContainers {
     return this.all().filter((record) => record.labels[labels.sandbox] === sandboxId);
   }
 
-  /** Reads one container's record again; undefined when the container is gone. */
+  /** Reads one container's record again. Resolves with undefined when the container is gone. */
   async inspect(id: string): Promise<DockerRecord | undefined> {
     try {
       const record = recordOf(await (await this.#docker()).getContainer(id).inspect());

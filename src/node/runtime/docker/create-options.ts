@@ -1,11 +1,11 @@
-/** Create options of the Docker API for sandboxes and containers. Pure. */
+/** Create options of the Docker API for sandboxes and containers. */
 import type { ContainerCreateOptions, MountSettings } from "dockerode";
 import { type CgroupResources, type ContainerConfig, RuntimeError, type SandboxConfig } from "../types.ts";
 import { pauseCommand, pauseImage } from "./pause-image.ts";
 
 /** The labels of the runtime's containers hold everything that a status shows and that Docker does not know. */
 export const labels = {
-  /** Identifies the runtime that owns the container, because several nodes may share one Docker daemon. */
+  /** `owner` identifies the runtime that owns the container, because several nodes may share one Docker daemon. */
   owner: "dev.kubun.runtime.owner",
   type: "dev.kubun.runtime.type",
   podNamespace: "dev.kubun.pod.namespace",

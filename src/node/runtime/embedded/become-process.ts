@@ -1,4 +1,4 @@
-/** The last steps of a container's process and of an exec: user, capabilities, seccomp filter, execve. Pure. */
+/** The last steps of a container's process and of an exec: user, capabilities, seccomp filter, execve. */
 import {
   type Architecture,
   AT_EACCESS,

@@ -1,4 +1,4 @@
-/** Capability names and the sets a container starts with. Pure. */
+/** Capability names and the sets a container starts with. */
 
 const names = [
   "CHOWN",

@@ -281,7 +281,7 @@ export async function destroyCgroup(layout: CgroupLayout, path: string): Promise
   }
 }
 
-/** Returns the directory and those below it, deepest first. Empty when it is gone. */
+/** Returns the directory and those below it, deepest first. The list is empty when it is gone. */
 function treeOf(directory: string): readonly string[] {
   try {
     const below = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isDirectory());

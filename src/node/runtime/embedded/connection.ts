@@ -32,7 +32,10 @@ interface OutgoingStream {
 }
 
 export class Connection {
-  /** Handlers for the current phase of the conversation. Frames that arrive without a handler wait for the next one. */
+  /**
+   * `#handlers` has the handlers for the current phase of the conversation. Frames that arrive without a handler wait
+   * for the next one.
+   */
   #handlers: ConnectionHandlers = {};
   readonly #early: { readonly kind: keyof ConnectionHandlers; readonly deliver: () => void }[] = [];
   readonly #decoder = new FrameDecoder();

@@ -19,7 +19,7 @@ const everyNode: readonly DeviceRule[] = [
   { type: "c", access: "m" },
   { type: "b", access: "m" },
 ];
-/** Terminals: /dev/ptmx, and /dev/pts, to which /dev/console of a container belongs. */
+/** The terminals are /dev/ptmx, and /dev/pts, to which /dev/console of a container belongs. */
 const terminals: readonly DeviceRule[] = [
   { type: "c", major: 5, minor: 2, access: "rwm" },
   { type: "c", major: 136, access: "rwm" },
@@ -64,7 +64,7 @@ interface Instruction {
   readonly value?: number;
 }
 
-/** Registers: 0 has the result, 1 the context, and after the loads a temporary value. */
+/** Register 0 has the result, 1 the context, and after the loads a temporary value. */
 const result = 0;
 const context = 1;
 const type = 2;

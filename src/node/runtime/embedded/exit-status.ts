@@ -1,4 +1,4 @@
-/** wait(2)'s status word. Pure. */
+/** wait(2)'s status word. */
 export interface ExitStatus {
   /** `exitCode` is 128 + the signal if a signal has killed the process. */
   readonly exitCode: number;

@@ -20,7 +20,7 @@ import { becomeResident } from "./resident.ts";
 import { fork, step, type Step } from "./steps.ts";
 
 export const monitorFiles = {
-  /** `record` is a file in memory, laid out as `record`. */
+  /** This file is in memory, and has the layout of `record`. */
   record: 3,
   lifeline: 4,
   /** The descriptor is closed when the exit is in the record. */
@@ -38,7 +38,7 @@ export const monitorFiles = {
 /** The monitor starts without standard streams, so the first file that it opens gets this number. */
 const child = 0;
 
-/** Offsets in the record, and in the monitor's memory. */
+/** `record` has the offsets in the record, and in the monitor's memory. */
 export const record = {
   /** `pid` has 32 bits. The process that has forked the container's process writes it. */
   pid: 0,

@@ -1,4 +1,4 @@
-/** These are mounted over whatever the image has there. */
+/** These file systems are mounted over whatever the image has there. */
 const kernelFileSystems = ["/proc", "/dev", "/sys"] as const;
 
 /**

@@ -1,4 +1,4 @@
-/** The system calls that make the namespaces of a sandbox, and the process that holds them. Pure. */
+/** The system calls that make the namespaces of a sandbox, and the process that holds them. */
 import { AT_FDCWD, CLONE, O } from "#lib/linux/index.ts";
 import type { SandboxConfig } from "../types.ts";
 import { becomeResident } from "./resident.ts";

@@ -1,9 +1,9 @@
 /**
- * The system calls that turn a forked child into a container's process, in order. Pure: this file only builds lists.
+ * Lists the system calls that turn a forked child into a container's process, in order.
  *
  * Container: join control groups → own mount namespace → overlay → pivot_root → everything else is mounted from the
- * inside, so that no symbolic link of an image can point a mount at the host → give up privileges → execve.
- * Sources of bind mounts were opened by the shim before (`mounts[].fd`), since the host is no longer visible then.
+ * inside, so that no symbolic link of an image can point a mount at the host → give up privileges → execve. Sources of
+ * bind mounts were opened by the shim before (`mounts[].fd`), since the host is no longer visible then.
  */
 import {
   AT_FDCWD,
@@ -96,7 +96,7 @@ export interface ContainerPlan extends ProcessPlan {
   /** The container gets a detached devpts instance and the shared /dev/shm. */
   readonly devptsFd: number;
   readonly shmFd: number;
-  /** Besides the standard ones. */
+  /** The container gets these devices besides the standard ones. */
   readonly devices: readonly DeviceNode[];
   readonly cgroups: CgroupLayout | undefined;
   /**
@@ -121,7 +121,6 @@ export interface ContainerUsers extends UserNamespace {
 
 export interface HookPlan {
   readonly statusFd: number;
-  /** `mountNamespace` is the mount namespace of the container. */
   readonly mountNamespace: number;
   /** `host` is a detached copy of the host's mounts. */
   readonly host: number;

@@ -1,4 +1,4 @@
-/** Requests to the shim and its answers. Pure. */
+/** Requests to the shim and its answers. */
 import type { RuntimeErrorType } from "../types.ts";
 import type { ContainerState } from "./records.ts";
 

@@ -1,4 +1,4 @@
-/** Records of sandboxes and containers on disk, and the paths of all files. Pure. */
+/** Records of sandboxes and containers on disk, and the paths of all files. */
 import { join } from "node:path";
 import { formats } from "#lib/base/index.ts";
 import type { Capability } from "./capabilities.ts";
@@ -18,7 +18,10 @@ export interface SandboxRecord {
   readonly ready: boolean;
   readonly stopped: boolean;
   readonly ips: readonly string[];
-  /** `pausePid` is the pid of the process that holds the namespaces. Valid only while the sandbox's socket answers. */
+  /**
+   * `pausePid` is the pid of the process that holds the namespaces. It is valid only while the sandbox's socket
+   * answers.
+   */
   readonly pausePid?: number;
   /** `shimPid` takes the place of `pausePid` in sandboxes of version 0.1, each of which has a shim of its own. */
   readonly shimPid?: number;
@@ -31,7 +34,7 @@ export interface ContainerRecord {
   readonly createdAtMs: number;
   readonly config: ContainerConfig;
   readonly imageId: string;
-  /** Directories below the layer directory, topmost first. */
+  /** `layers` has the directories below the layer directory, topmost first. */
   readonly layers: readonly string[];
   readonly imageMounts?: readonly ResolvedImageMount[];
   readonly rootChanges?: RootChanges;

@@ -1,4 +1,4 @@
-/** Single steps of programs, and small groups of them. Pure. */
+/** Single steps of programs, and small groups of them. */
 import {
   AT_FDCWD,
   CLONE,

@@ -16,7 +16,7 @@ export interface UserNamespace {
 export const idsPerSandbox = 65_536;
 
 /**
- * `firstId` is the range that systemd's documentation of user ids leaves to others, below 2^31: distributions give
+ * `firstId` begins the range that systemd's documentation of user ids leaves to others, below 2^31: distributions give
  * ranges to people and to systemd from below it.
  */
 const firstId = 0x7000_0000;

@@ -1,4 +1,4 @@
-/** Who a container's process is: resolves users and groups against the image's /etc/passwd and /etc/group. Pure. */
+/** Who a container's process is: resolves users and groups against the image's /etc/passwd and /etc/group. */
 
 export interface UserRequest {
   /** `imageUser` is the `USER` of the image configuration: `uid`, `name`, `uid:gid`, `name:group` or empty. */

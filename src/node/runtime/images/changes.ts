@@ -1,4 +1,4 @@
-/** The Dockerfile instructions that `docker import --change` takes, applied to the configuration of an image. Pure. */
+/** The Dockerfile instructions that `docker import --change` takes, applied to the configuration of an image. */
 import { defaultPath } from "#lib/linux/index.ts";
 
 /** `RunConfig` is the field `config` of an OCI image configuration. */

@@ -1,4 +1,4 @@
-/** The interpreter and the libraries that a dynamically linked ELF file needs. Pure. */
+/** The interpreter and the libraries that a dynamically linked ELF file needs. */
 
 export interface ElfDependencies {
   /** `interpreter` is empty for a static binary. */

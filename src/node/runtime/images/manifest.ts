@@ -1,4 +1,4 @@
-/** OCI and Docker manifests, image indexes and configurations. Pure. */
+/** OCI and Docker manifests, image indexes and configurations. */
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import { RuntimeError } from "../types.ts";
 import { digestPattern } from "./reference.ts";

@@ -1,4 +1,4 @@
-/** Image references: `busybox` → `docker.io/library/busybox:latest`. Pure. */
+/** Image references: `busybox` → `docker.io/library/busybox:latest`. */
 import { RuntimeError } from "../types.ts";
 
 export interface Reference {

@@ -1,4 +1,4 @@
-/** Where images of a registry are pulled from: its mirrors, then the registry itself. Pure. */
+/** Where images of a registry are pulled from: its mirrors, then the registry itself. */
 import { isLoopback, type Reference } from "./reference.ts";
 
 /** `Registries` has what k3s' `registries.yaml` says, with the content of the files that it names. */

@@ -28,7 +28,7 @@ export interface EmbeddedImagesOptions {
   readonly world: World;
   readonly directory: string;
   readonly agentCommand: readonly string[];
-  /** `layersInUse` has the layers of existing containers. */
+  /** Returns the layers of existing containers. */
   readonly layersInUse: () => ReadonlySet<number>;
   /** `registries` is called for each pull. The default is no mirrors and no settings. */
   readonly registries?: (() => Registries) | undefined;

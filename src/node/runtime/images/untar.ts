@@ -43,7 +43,7 @@ const impliedDirectoriesMax = 200;
 const whiteoutPrefix = ".wh.";
 const opaqueMarker = ".wh..wh..opq";
 
-/** `root` is an absolute path without a trailing slash; empty for `/`. */
+/** `root` is an absolute path without a trailing slash. It is empty for `/`. */
 export async function untar(source: AsyncIterable<Uint8Array>, root: string): Promise<UntarResult> {
   const layer = new LayerWriter(root);
   let entries = 0;
@@ -60,9 +60,9 @@ export async function untar(source: AsyncIterable<Uint8Array>, root: string): Pr
 class LayerWriter {
   readonly #root: string;
   readonly #made = new Set<string>();
-  /** Whiteouts last: they hide only the layers below, wherever they are in the archive. */
+  /** Whiteouts come last: they hide only the layers below, wherever they are in the archive. */
   readonly #whiteouts: string[] = [];
-  /** Times last: making an entry changes those of its directory. */
+  /** Times are set last: making an entry changes those of its directory. */
   readonly #directoryTimes = new Map<string, number>();
 
   constructor(root: string) {

@@ -34,7 +34,7 @@ export interface SimulatedRuntime extends Runtime {
   /** The sandbox dies with all its containers, as after a reboot. */
   killSandbox(sandboxId: string): void;
   log(containerId: string, line: string, stream?: "stdout" | "stderr"): void;
-  /** `configOf` has the configuration that the container was created with, and the resources of its last update. */
+  /** Returns the configuration that the container was created with, and the resources of its last update. */
   configOf(containerId: string): ContainerConfig;
   sandboxConfigOf(sandboxId: string): SandboxConfig;
   /**

@@ -1,4 +1,4 @@
-/** What simulated containers use: as much as their scripts say, from start to end. Pure. */
+/** What simulated containers use: as much as their scripts say, from start to end. */
 import type { ContainerUsage } from "../usage/types.ts";
 import type { SimulatedContainer } from "./container.ts";
 

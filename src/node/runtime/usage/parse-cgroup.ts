@@ -1,4 +1,4 @@
-/** Files of a control group → what its processes have used. Both versions of control groups. Pure. */
+/** Files of a control group → what its processes have used. Both versions of control groups. */
 import type { CpuUsage, DiskUsage, MemoryUsage, Pressure, ResourceUsage } from "./types.ts";
 
 /** Returns the text of a file of the group; "" if it does not exist. With version 2, all controllers have one folder. */

@@ -1,4 +1,4 @@
-/** `/proc/net/dev` → traffic by device. Pure. */
+/** `/proc/net/dev` → traffic by device. */
 import type { NetworkUsage, TrafficCount } from "./types.ts";
 
 export function parseNetDev(text: string): ReadonlyMap<string, NetworkUsage> {

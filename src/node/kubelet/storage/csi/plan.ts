@@ -1,4 +1,4 @@
-/** What a CSI driver is told about a volume of a pod, and where the volume appears on the node. Pure. */
+/** What a CSI driver is told about a volume of a pod, and where the volume appears on the node. */
 import { needsAttachment } from "#api/index.ts";
 import type { PersistentVolumeAccessMode, Pod, SecretReference } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";

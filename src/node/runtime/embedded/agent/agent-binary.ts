@@ -12,7 +12,7 @@ import { AT_FDCWD, MOUNT_ATTR, MOVE_MOUNT_F_EMPTY_PATH, MS } from "#lib/linux/in
 
 export const protectedBinaryPath = (runDirectory: string) => join(runDirectory, "agent");
 
-/** Returns the command with the protected executable. Idempotent; follows an upgrade of the binary. */
+/** Returns the command with the protected executable. The call is idempotent, and follows an upgrade of the binary. */
 export function protectBinary(command: readonly string[], runDirectory: string): readonly string[] {
   const [executable = "", ...rest] = command;
   const target = protectedBinaryPath(runDirectory);

@@ -78,7 +78,7 @@ export interface EmbeddedRuntimeOptions {
    * hierarchy.
    */
   readonly cgroupRoot?: string;
-  /** Sockets and mounts; default below /run, by a hash of `directory`. */
+  /** `runDirectory` holds sockets and mounts. By default it is below /run, named by a hash of `directory`. */
   readonly runDirectory?: string;
   /** A container's log is rotated at this size; default 10 MiB. */
   readonly logSizeMax?: number;
@@ -104,8 +104,8 @@ export function defaultRunDirectory(directory: string): string {
 const runtimeVersion = "1";
 
 /**
- * Sandboxes created at a time. Each blocks this thread for some milliseconds, and the agent's other parts run on it,
- * too.
+ * This many sandboxes are created at a time. Each blocks this thread for some milliseconds, and the agent's other parts
+ * run on it, too.
  */
 const sandboxStartsMax = 8;
 const repairIntervalMs = 10_000;

@@ -10,7 +10,7 @@ export interface HostFacts {
   readonly kernelRelease: string;
   /** `fileSystems` is the text of /proc/filesystems. */
   readonly fileSystems: string;
-  /** Names below /proc/self/ns. */
+  /** `namespaces` has the names below /proc/self/ns. */
   readonly namespaces: readonly string[];
   readonly hasControlGroups: boolean;
 }

@@ -143,7 +143,10 @@ export class Sandbox {
     updateCgroup(cgroups, containerCgroup(cgroupRoot, this.record.config, containerId), resources);
   }
 
-  /** Subscribes to the states of the containers. False when the sandbox has ended. Rejects when no shim can be started. */
+  /**
+   * Subscribes to the states of the containers. The result is false when the sandbox has ended. Rejects when no shim
+   * can be started.
+   */
   async connect(): Promise<boolean> {
     const unwatch = await this.#watch();
     this.#unwatch = unwatch;
@@ -277,7 +280,7 @@ export class Sandbox {
     }
   }
 
-  /** Has a shim take over the sandbox. False when the sandbox has ended. */
+  /** Has a shim take over the sandbox. The result is false when the sandbox has ended. */
   async #ensureShim(): Promise<boolean> {
     const { shim } = this.#host;
     if (!shim || !this.#pause()) return false;

@@ -1,4 +1,4 @@
-/** Compiles a seccomp profile to a filter. Pure. */
+/** Compiles a seccomp profile to a filter. */
 import type { Condition, Operator, Profile, Rule } from "./profile.ts";
 import {
   type Abi,

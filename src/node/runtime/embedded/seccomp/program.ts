@@ -1,4 +1,4 @@
-/** Seccomp filters as programs of classic BPF (seccomp(2), <linux/filter.h>). Pure. */
+/** Seccomp filters as programs of classic BPF (seccomp(2), <linux/filter.h>). */
 import { type Architecture, systemCalls } from "#lib/linux/index.ts";
 
 /** The ABIs are in the order of the columns of `systemCalls`. */

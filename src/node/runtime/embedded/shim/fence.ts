@@ -8,7 +8,10 @@ import { CLOCK, O } from "#lib/linux/index.ts";
 
 const TFD_TIMER_ABSTIME = 1;
 
-/** Milliseconds since the machine started, sleep included. All processes see the same value, and it cannot be set. */
+/**
+ * Returns the milliseconds since the machine started, sleep included. All processes see the same value, and it cannot
+ * be set.
+ */
 export function bootTimeMs(): number {
   return Number.parseFloat(readFileSync("/proc/uptime", "utf8")) * 1_000;
 }

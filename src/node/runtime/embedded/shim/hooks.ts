@@ -32,7 +32,7 @@ export interface HookOptions {
   readonly children: ChildTable;
   readonly pause: Pause;
   readonly containerId: string;
-  /** The fields give the state of the container in OCI's form. `root` is its root file system. */
+  /** `directory` is the container's OCI bundle. `root` in it is the root file system. */
   readonly directory: string;
   readonly hooks: readonly ContainerHook[];
 }
